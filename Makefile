@@ -23,10 +23,10 @@ build: ## the project's binaries into bin/
 console: ## the Management Console, which the next "make build" embeds
 	@scripts/console
 
-deb: ## the Debian package of a node into build/ (STACK=full: that of the image for apps, too)
+deb: ## the Debian package of a node into build/ (STACK=full: those of the images for apps and data services, too)
 	@VERSION=$(VERSION) scripts/deb $(STACK)
 
-image: ## a machine image for QEMU and KVM, build/stackato.qcow2 (as root; STACK=small for a small one)
+image: ## a machine image for QEMU and KVM, build/stackato.qcow2 (as root; STACK=small for a small one, BASE=FILE to build on your own)
 	@VERSION=$(VERSION) scripts/image $(STACK)
 
 micro: ## a micro cloud with a sample app on this machine, from nothing (as root; STACK=small, SERVICES=no, SAMPLE=no, DATA=/dir)

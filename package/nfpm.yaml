@@ -31,14 +31,14 @@ contents:
   - {src: /opt/stackato/bin/stackato-agent, dst: /usr/bin/stackato-agent, type: symlink}
   - {src: /opt/stackato/bin/kato, dst: /usr/bin/kato, type: symlink}
   - {src: package/data-disk, dst: /usr/lib/stackato/data-disk, file_info: {mode: 0755}}
-  - {src: package/stack-image, dst: /usr/lib/stackato/stack-image, file_info: {mode: 0755}}
+  - {src: package/load-image, dst: /usr/lib/stackato/load-image, file_info: {mode: 0755}}
   - {src: package/install-package, dst: /usr/lib/stackato/install-package, file_info: {mode: 0755}}
   - {src: package/clear-machine, dst: /usr/lib/stackato/clear-machine, file_info: {mode: 0755}}
   - {src: package/sysctl.conf, dst: /usr/lib/sysctl.d/60-stackato.conf, file_info: {mode: 0644}}
   - {src: package/stackato-agent.service, dst: /lib/systemd/system/stackato-agent.service, file_info: {mode: 0644}}
   - {src: package/stackato-data-disk.service, dst: /lib/systemd/system/stackato-data-disk.service, file_info: {mode: 0644}}
   - {src: package/stackato-first-boot.service, dst: /lib/systemd/system/stackato-first-boot.service, file_info: {mode: 0644}}
-  - {src: package/stackato-stack.service, dst: /lib/systemd/system/stackato-stack.service, file_info: {mode: 0644}}
+  - {src: package/stackato-image@.service, dst: /lib/systemd/system/stackato-image@.service, file_info: {mode: 0644}}
   - {src: package/agent.yml, dst: /etc/stackato/agent.yml, type: config, file_info: {mode: 0644}}
   - {src: package/lintian-overrides, dst: /usr/share/lintian/overrides/stackato, file_info: {mode: 0644}}
   - {src: docs/operator/machines.md, dst: /usr/share/doc/stackato/machines.md, file_info: {mode: 0644}}

@@ -1,8 +1,8 @@
-# AMIs of machines that set themselves up at their first boot (docs/operator/machines.md):
+# Images of machines that set themselves up at their first boot (docs/operator/machines.md):
 #
 #   packer build -only=amazon-ebs.amd64 packer/
 #
-# It needs no more than Packer 1.6.6, Debian's. The image for QEMU and KVM is made without it: disk.sh.
+# It needs no more than Packer 1.6.6, Debian's. qemu.sh runs the source for QEMU and KVM.
 
 variable "packages" {
   type        = string
@@ -22,8 +22,33 @@ variable "session_manager" {
   description = "Where AWS offers its agent for Session Manager. Machines of terraform/ have no other way in, and Debian does not have it."
 }
 
+variable "images" {
+  type        = list(string)
+  default     = ["stack", "services"]
+  description = "The container images that machines get: that of apps and that of data services."
+}
+
+variable "base" {
+  type        = string
+  default     = "debian-12-genericcloud-amd64.qcow2"
+  description = "For QEMU: a disk with Debian 12 and cloud-init that boots by UEFI."
+}
+
+variable "work" {
+  type        = string
+  default     = "build/qemu"
+  description = "For QEMU: a folder with the SSH key `key`, and user data in seed/ that let root in with it. The image goes to out/."
+}
+
+variable "accelerator" {
+  type        = string
+  default     = "kvm"
+  description = "For QEMU: kvm, or tcg on a machine without it."
+}
+
 locals {
-  name = "stackato-${formatdate("YYYYMMDD-hhmm", timestamp())}"
+  name     = "stackato-${formatdate("YYYYMMDD-hhmm", timestamp())}"
+  packages = concat(["stackato"], formatlist("stackato-%s", var.images))
 }
 
 source "amazon-ebs" "amd64" {
@@ -73,17 +98,43 @@ source "amazon-ebs" "arm64" {
   tags = { Name = local.name }
 }
 
+source "qemu" "amd64" {
+  iso_url              = var.base
+  iso_checksum         = "none" # a file of the operator's
+  disk_image           = true
+  disk_size            = "20G"
+  disk_compression     = true
+  format               = "qcow2"
+  output_directory     = "${var.work}/out"
+  vm_name              = "stackato.qcow2"
+  accelerator          = var.accelerator
+  headless             = true
+  memory               = 3072
+  cpus                 = 2
+  http_directory       = "${var.work}/seed"
+  ssh_username         = "root"
+  ssh_private_key_file = "${var.work}/key"
+  ssh_timeout          = "30m"
+  shutdown_command     = "systemctl poweroff"
+
+  qemuargs = [
+    ["-bios", "/usr/share/ovmf/OVMF.fd"],
+    ["-serial", "file:${var.work}/console"],
+    ["-smbios", "type=1,serial=ds=nocloud-net;s=http://10.0.2.2:{{ .HTTPPort }}/"],
+  ]
+}
+
 build {
-  sources = ["source.amazon-ebs.amd64", "source.amazon-ebs.arm64"]
+  sources = ["source.amazon-ebs.amd64", "source.amazon-ebs.arm64", "source.qemu.amd64"]
 
   provisioner "file" {
     except      = ["amazon-ebs.arm64"]
-    sources     = ["${var.packages}/stackato_amd64.deb", "${var.packages}/stackato-stack_amd64.deb"]
+    sources     = formatlist("%s/%s_amd64.deb", var.packages, local.packages)
     destination = "/tmp/"
   }
   provisioner "file" {
     only        = ["amazon-ebs.arm64"]
-    sources     = ["${var.packages}/stackato_arm64.deb", "${var.packages}/stackato-stack_arm64.deb"]
+    sources     = formatlist("%s/%s_arm64.deb", var.packages, local.packages)
     destination = "/tmp/"
   }
   provisioner "shell" {

@@ -6,12 +6,13 @@ export DEBIAN_FRONTEND=noninteractive
 
 cloud-init status --wait >/dev/null || true # it works with apt, too
 apt-get update
-/usr/lib/apt/apt-helper download-file "$SESSION_MANAGER/debian_$(dpkg --print-architecture)/amazon-ssm-agent.deb" /tmp/session-manager.deb
+[ -z "$SESSION_MANAGER" ] ||
+	/usr/lib/apt/apt-helper download-file "$SESSION_MANAGER/debian_$(dpkg --print-architecture)/amazon-ssm-agent.deb" /tmp/session-manager.deb
 apt-get install --yes --no-install-recommends /tmp/*.deb
-docker image inspect "$(cat /usr/share/stackato/stack-image)" >/dev/null # or the image would be of no use
-rm /usr/share/stackato/stack.tar                                        # Docker has it now
+cat /usr/share/stackato/*-image | xargs docker image inspect >/dev/null # or the machine would be of no use
+rm /usr/share/stackato/*.tar                                            # Docker has them now
 systemctl enable stackato-first-boot.service
-systemctl stop stackato-agent.service docker.service docker.socket amazon-ssm-agent.service
+systemctl stop stackato-agent.service docker.service docker.socket ${SESSION_MANAGER:+amazon-ssm-agent.service}
 
 rm -rf /var/lib/stackato /tmp/*.deb
 apt-get clean

@@ -13,13 +13,16 @@ func TestPacker(t *testing.T) {
 		t.Skip("packer is not there: apt-get install packer")
 	}
 	dir := t.TempDir()
-	for _, name := range []string{"stackato", "stackato-stack"} {
+	for _, name := range []string{"stackato", "stackato-stack", "stackato-services"} {
 		must(t, os.WriteFile(filepath.Join(dir, name+"_amd64.deb"), nil, 0o600))
 		must(t, os.WriteFile(filepath.Join(dir, name+"_arm64.deb"), nil, 0o600))
 	}
+	if out, err := exec.Command("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", dir+"/key").CombinedOutput(); err != nil {
+		t.Fatalf("ssh-keygen: %v: %s", err, out)
+	}
 	for _, args := range [][]string{
 		{"fmt", "-check", "-diff", "."},
-		{"validate", "-var", "packages=" + dir, "."},
+		{"validate", "-var", "packages=" + dir, "-var", "work=" + dir, "."},
 	} {
 		cmd := exec.Command("packer", args...)
 		cmd.Dir = "../packer"

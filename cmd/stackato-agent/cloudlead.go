@@ -80,17 +80,16 @@ func (c *cloud) maintainOnce(ctx context.Context) error {
 			return err
 		}
 	}
-	return c.nameStack(ctx, installedStack)
+	return errors.Join(
+		c.nameImage(ctx, cluster.SettingStackImage, "/usr/share/stackato/stack-image"),
+		c.nameImage(ctx, cluster.SettingServicesImage, "/usr/share/stackato/services-image"))
 }
 
-// installedStack holds the name of the stack image that a package has brought.
-const installedStack = "/usr/share/stackato/stack-image"
-
-// nameStack makes the image that came with this machine's package the one that
-// apps run in, unless the cluster has another.
-func (c *cloud) nameStack(ctx context.Context, file string) error {
+// nameImage sets a setting to the image whose name a package has put into a file,
+// unless the cluster uses another.
+func (c *cloud) nameImage(ctx context.Context, setting, file string) error {
 	name, err := os.ReadFile(file)
-	if errors.Is(err, fs.ErrNotExist) || c.settings.image("") != "" {
+	if errors.Is(err, fs.ErrNotExist) || c.settings.text(setting) != "" {
 		return nil
 	}
 	if err != nil {
@@ -101,7 +100,7 @@ func (c *cloud) nameStack(ctx context.Context, file string) error {
 		return err
 	}
 	unset := uint64(0)
-	_, err = c.env.Cluster.PutSetting(ctx, cluster.SettingStackImage, value, false, &unset)
+	_, err = c.env.Cluster.PutSetting(ctx, setting, value, false, &unset)
 	if errors.Is(err, rpcerr.Conflict) {
 		return nil // an operator was faster
 	}

@@ -53,7 +53,7 @@ func (b *Broker) place(ctx context.Context, instance string, e Engine, plan stri
 		return s, nil
 	}
 	if b.Image() == "" && !e.Offering.Files {
-		return cf.DataServer{}, engine.Refuse("no image for data services is set: an operator makes one with scripts/services, and names it with: kato config set services/image")
+		return cf.DataServer{}, engine.Refuse("no image for data services is set: an operator installs the package stackato-services, or names one with: kato config set services/image")
 	}
 	if p := e.plan(plan); p.Replicas > 0 {
 		return b.placeGroup(ctx, instance, e, p)

@@ -37,9 +37,9 @@ func requireInstances(t *testing.T) {
 	if os.Getenv("STACKATO_TEST_LONG") != "1" {
 		t.Skip("makes and boots machines: set STACKATO_TEST_LONG=1")
 	}
-	for _, program := range []string{"qemu-system-x86_64", "qemu-img", "mmdebstrap", "mcopy", "sgdisk", "mkfs.vfat"} {
+	for _, program := range []string{"packer", "qemu-system-x86_64", "qemu-img", "mmdebstrap", "mcopy", "sgdisk", "mkfs.vfat"} {
 		if _, err := exec.LookPath(program); err != nil {
-			t.Skipf("%s is missing: scripts/packages qemu-system-x86 ovmf qemu-utils mmdebstrap dosfstools mtools gdisk", program)
+			t.Skipf("%s is missing: scripts/packages packer qemu-system-x86 ovmf qemu-utils mmdebstrap dosfstools mtools gdisk", program)
 		}
 	}
 }

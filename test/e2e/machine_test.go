@@ -21,6 +21,7 @@ import (
 // image that apps run in.
 func TestMachineImage(t *testing.T) {
 	requireInstances(t)
+	t.Setenv("SERVICES", "no") // TestAMI has them
 	disk := filepath.Join(t.TempDir(), "stackato.qcow2")
 	packages := releasePackages(t, "0.1.0-a", "small")
 	began := time.Now()
@@ -43,14 +44,25 @@ func TestMachineImage(t *testing.T) {
 	t.Log(out)
 }
 
+// TestImageOnBase has Packer make the image for QEMU from one of Debian. It is clean.
+func TestImageOnBase(t *testing.T) {
+	requireInstances(t)
+	t.Setenv("SERVICES", "no")
+	base, image := filepath.Join(t.TempDir(), "base.qcow2"), filepath.Join(t.TempDir(), "stackato.qcow2")
+	debianImage(t, base)
+	packages := releasePackages(t, "0.1.0-a", "small")
+	began := time.Now()
+	shell(t, `../../packer/qemu.sh "$@"`, image, base, packages)
+	t.Logf("the image was made in %s", time.Since(began).Round(time.Second))
+	isClean(t, image)
+}
+
 // TestAMI has Packer make an AMI in an account that moto plays, from a machine that
 // QEMU plays. The image is clean. A machine of it becomes what its user data say,
-// and when it is replaced the new one is the old node again, by its volume.
+// and when it is replaced the new one is the old node again, by its volume, with
+// its apps and the data of its services.
 func TestAMI(t *testing.T) {
 	requireInstances(t)
-	if _, err := exec.LookPath("packer"); err != nil {
-		t.Skip("packer is not there: apt-get install packer")
-	}
 	ctx := bounded(t, 2*time.Hour) // without KVM
 	dir := t.TempDir()
 	image := filepath.Join(dir, "image.qcow2")
@@ -68,20 +80,29 @@ func TestAMI(t *testing.T) {
 		return startInstance(t, `#cloud-config
 stackato:
   data_disk: true
-  init: {domain: `+domain+`, name: controller-1, roles: [controller, router, dea]}
+  init: {domain: `+domain+`, name: controller-1, roles: [controller, router, dea, data-services]}
 `, disk, volume)
 	}
 	first := boot("first")
 	u := first.cloud(ctx).newUser(t)
-	u.push("hello", 1)
+	u.awaitPlan("postgresql", "free")
+	u.run("create-service", "postgresql", "free", "db", "--wait")
+	u.run("push", "counter", "-b", "binary_buildpack", "-c", "./server", "-m", "64M", "-k", "64M", "-p", counter(t), "--no-start")
+	u.run("bind-service", "counter", "db")
+	u.run("start", "counter")
+	count := func(c *cloud, n string) {
+		must(t, c.WaitFor(ctx, "the app to count to "+n, func() error {
+			return c.wants(ctx, appURL("counter")+"write/postgresql?n="+n, 200, regexp.MustCompile("count "+n))
+		}))
+	}
+	count(u.cloud, "1")
 	const identity = "cat /var/lib/stackato/node.json"
 	was, err := first.run(ctx, identity)
 	must(t, err)
 	first.terminate()
 
 	second := boot("second")
-	c := second.cloud(ctx)
-	must(t, c.WaitFor(ctx, "the app to answer", func() error { return c.wants(ctx, appURL("hello"), 200, nil) }))
+	count(second.cloud(ctx), "2")
 	if is, err := second.run(ctx, identity); err != nil || is != was {
 		t.Errorf("the machine that was replaced was\n%s\nand is now\n%s, %v", was, is, err)
 	}

@@ -42,13 +42,7 @@ func TestReplicas(t *testing.T) {
 	u := c.newUser(t)
 	u.run("push", "writer", "-b", "binary_buildpack", "-c", "./server", "-m", "64M", "-k", "64M", "-p", counter(t), "--no-start")
 	for _, service := range replicated {
-		u.await("the replicated plan of "+service, func() error {
-			out, err := u.try("marketplace", "-e", service)
-			if err == nil && !strings.Contains(out, "replicated") {
-				err = errors.New(out)
-			}
-			return err
-		})
+		u.awaitPlan(service, "replicated")
 		u.run("create-service", service, "replicated", service)
 	}
 	for _, service := range replicated {

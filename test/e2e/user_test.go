@@ -108,6 +108,18 @@ func (u *user) await(what string, f func() error) {
 	must(u.t, u.WaitFor(ctx, what, f))
 }
 
+// awaitPlan waits until the marketplace has a plan.
+func (u *user) awaitPlan(service, plan string) {
+	u.t.Helper()
+	u.await("the plan "+plan+" of "+service, func() error {
+		out, err := u.try("marketplace", "-e", service)
+		if err == nil && !strings.Contains(out, plan) {
+			err = errors.New(out)
+		}
+		return err
+	})
+}
+
 // stat is an instance as the API shows it.
 type stat struct {
 	Index        int    `json:"index"`

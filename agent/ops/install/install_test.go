@@ -95,7 +95,7 @@ func TestScript(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, want := range map[string]string{"stackato": "installing ", "nginx": "is neither the package stackato nor"} {
+	for name, want := range map[string]string{"stackato": "installing ", "nginx": "is none of the packages stackato,"} {
 		i := Installer{Dir: filepath.Join(t.TempDir(), "install"), Program: program}
 		if err := i.Install(t.Context(), request(name), strings.NewReader(name)); err != nil {
 			t.Fatal(err)
