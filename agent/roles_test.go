@@ -82,13 +82,13 @@ func TestRoleChangeConverges(t *testing.T) {
 		want   string
 		warn   string
 	}{
-		{local.RoleChange{Op: local.RoleAdd, Names: []string{"harbor"}}, "base,dea,harbor", "not installed in this release, assigned all the same: harbor"},
-		{local.RoleChange{Op: local.RoleAdd, Names: []string{"data-services"}}, "base,dea,harbor,data-services", ""},
-		{local.RoleChange{Op: local.RoleRemove, Names: []string{"data-services", "harbor"}}, "base,dea", ""},
+		{local.RoleChange{Op: local.RoleAdd, Names: []string{"mdns"}}, "base,dea,mdns", "not installed in this release, assigned all the same: mdns"},
+		{local.RoleChange{Op: local.RoleAdd, Names: []string{"data-services"}}, "base,dea,mdns,data-services", ""},
+		{local.RoleChange{Op: local.RoleRemove, Names: []string{"data-services", "mdns"}}, "base,dea", ""},
 		{local.RoleChange{Op: local.RoleSet, Names: []string{"router"}}, "base,router", ""},
-		{local.RoleChange{Op: local.RoleSet, Names: []string{"dea", "harbor"}}, "base,dea,harbor", "harbor"},
+		{local.RoleChange{Op: local.RoleSet, Names: []string{"dea", "mdns"}}, "base,dea,mdns", "mdns"},
 		{local.RoleChange{Op: local.RoleRemove, AllBut: []string{"dea"}}, "base,dea", ""},
-		{local.RoleChange{Op: local.RoleAdd, AllBut: []string{"controller", "mdns", "data-services"}}, "base,router,dea,memcached,harbor", "harbor"},
+		{local.RoleChange{Op: local.RoleAdd, AllBut: []string{"controller", "mdns", "data-services"}}, "base,router,dea,memcached,harbor", ""},
 		{local.RoleChange{Op: local.RoleRemove, All: true}, "base", ""},
 	}
 	generation := n1.nodeNamed("n2").Generation
@@ -121,16 +121,16 @@ func TestRoleChangeConverges(t *testing.T) {
 		}
 		return nil
 	})
-	out, err = n1.ChangeRoles(n1.ctx(), local.RoleChange{Node: "n3", Op: local.RoleAdd, Names: []string{"dea", "harbor"}}, nil)
+	out, err = n1.ChangeRoles(n1.ctx(), local.RoleChange{Node: "n3", Op: local.RoleAdd, Names: []string{"dea", "mdns"}}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if w := strings.Join(out.Warnings, "; "); !strings.Contains(w, "n3 does not answer now") || !strings.Contains(w, "when it is back") {
 		t.Errorf("warnings %q", w)
 	}
-	g.wantRoles("n3", "base,dea,harbor")
+	g.wantRoles("n3", "base,dea,mdns")
 	n3.start()
-	g.wantRoles("n3", "base,dea,harbor")
+	g.wantRoles("n3", "base,dea,mdns")
 
 	// Not installed is said by status, and is no failure.
 	st, err := n2.Status(n2.ctx(), true)
@@ -141,7 +141,7 @@ func TestRoleChangeConverges(t *testing.T) {
 	for _, r := range st.Nodes[2].Roles {
 		got[string(r.Role)] = r.State
 	}
-	want := map[string]local.State{"base": local.StateRunning, "dea": local.StateRunning, "harbor": local.StateNotInstalled}
+	want := map[string]local.State{"base": local.StateRunning, "dea": local.StateRunning, "mdns": local.StateNotInstalled}
 	if diff := cmp.Diff(want, got); diff != "" || !st.Healthy() {
 		t.Errorf("status of n3, healthy %v:\n%s", st.Healthy(), diff)
 	}

@@ -4,6 +4,7 @@ package services
 import (
 	"github.com/stackato/stackato/services/engine"
 	"github.com/stackato/stackato/services/filesystem"
+	"github.com/stackato/stackato/services/harbor"
 	"github.com/stackato/stackato/services/memcached"
 	"github.com/stackato/stackato/services/mongodb"
 	"github.com/stackato/stackato/services/mysql"
@@ -14,5 +15,7 @@ import (
 
 // Engines returns one of each kind.
 func Engines() []engine.Engine {
-	return []engine.Engine{postgresql.Engine{}, mysql.Engine{}, redis.Engine{}, mongodb.Engine{}, rabbit.Engine{}, memcached.Engine{}, filesystem.Engine{}}
+	return []engine.Engine{
+		postgresql.Engine{}, mysql.Engine{}, redis.Engine{}, mongodb.Engine{}, rabbit.Engine{}, memcached.Engine{}, filesystem.Engine{}, harbor.Engine{},
+	}
 }

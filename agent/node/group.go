@@ -20,7 +20,7 @@ func BuiltinGroups() Groups {
 		"data-services": NewRoleSet(MySQL, PostgreSQL, Redis, MongoDB, Rabbit, Filesystem),
 		"core":          NewRoleSet(Controller, Router),
 		// Servers of data services run only while somebody has an instance.
-		"micro": NewRoleSet(Base, Controller, Router, DEA, MDNS).With(DataServices()),
+		"micro": NewRoleSet(Base, Controller, Router, DEA, Harbor, MDNS).With(DataServices()),
 	}
 }
 

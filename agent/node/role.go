@@ -52,7 +52,7 @@ var roleTable = []RoleInfo{
 	{Rabbit, "RabbitMQ data service", []string{"nomad"}, true},
 	{Memcached, "memcached data service", []string{"nomad"}, true},
 	{Filesystem, "directories shared by apps", []string{"nomad"}, true},
-	{Harbor, "TCP and UDP ports for apps", []string{"nomad"}, false},
+	{Harbor, "TCP and UDP ports for apps", nil, true},
 	{LoadBalancer, "spreads requests over routers; excludes every other role", nil, false},
 	{MDNS, "announces *.local names of a micro cloud", nil, false},
 }
@@ -94,9 +94,9 @@ func NewRoleSet(roles ...Role) RoleSet {
 // AllRoles is the set of every role.
 func AllRoles() RoleSet { return 1<<len(roleTable) - 1 }
 
-// DataServices is the set of roles that offer data services.
+// DataServices is the set of roles that keep data on their nodes. Harbor does not: routers serve its ports.
 func DataServices() RoleSet {
-	return NewRoleSet(MySQL, PostgreSQL, Redis, MongoDB, Rabbit, Memcached, Filesystem, Harbor)
+	return NewRoleSet(MySQL, PostgreSQL, Redis, MongoDB, Rabbit, Memcached, Filesystem)
 }
 
 // Has reports whether r is in the set.

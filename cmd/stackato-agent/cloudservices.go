@@ -27,8 +27,8 @@ func (c *cloud) newDataServices() *broker.Broker {
 		BackupPolicy: func() broker.BackupPolicy {
 			return broker.ParseBackupPolicy(c.env.Cluster.Setting(cluster.SettingServicesBackups))
 		},
-		BackupStore: c.backupStore,
-		NewID:       uuid.NewString, Now: c.now, Logger: c.env.Logger,
+		BackupStore: c.backupStore, Domain: c.env.Domain,
+		NewID: uuid.NewString, Now: c.now, Logger: c.env.Logger,
 	})
 }
 
@@ -42,15 +42,12 @@ func (c *cloud) backupStore(instance string) (string, []string, error) {
 	return "s3:" + url, env, err
 }
 
-// engines are those whose roles this release brings programs for.
+// engines are the data services with the plans of the settings.
 func (c *cloud) engines() []broker.Engine {
 	var out []broker.Engine
 	plans := broker.ParsePlans(c.env.Cluster.Setting(cluster.SettingServicesPlans))
 	for _, e := range services.Engines() {
-		o := plans.Apply(e.Describe())
-		if info, _ := node.Role(o.Role).Info(); info.Installed {
-			out = append(out, broker.Engine{Engine: e, Offering: o})
-		}
+		out = append(out, broker.Engine{Engine: e, Offering: plans.Apply(e.Describe())})
 	}
 	return out
 }

@@ -2,7 +2,6 @@ package api
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"strconv"
 	"strings"
 
@@ -40,17 +39,10 @@ func (r *request) setPort(rt *cf.Route, d cf.Domain, text string) error {
 		return cf.ErrUnprocessable.With("Hosts and paths are not supported for TCP routes.")
 	}
 	rt.Host = ""
-	const ports = routing.LastPort - routing.FirstPort + 1
 	if text == "" {
-		first := rand.N(ports)
-		for i := range ports {
-			port := routing.FirstPort + (first+i)%ports
-			if _, taken := r.view.RouteByPort(port); !taken {
-				rt.Port = port
-				return nil
-			}
-		}
-		return cf.ErrUnprocessable.With("There are no more ports available for router group: default-tcp. Please contact your administrator for more information.")
+		var err error
+		rt.Port, err = r.view.FreePort()
+		return err
 	}
 	port, err := strconv.Atoi(text)
 	if err != nil || port < routing.FirstPort || port > routing.LastPort {

@@ -19,6 +19,9 @@ type Route struct {
 	// state: never change it in place.
 	SharedSpaces []string `json:"shared_spaces,omitempty"`
 	Balancing
+	// OfService says that the route is the port of the harbor service with the same GUID. It leads to the
+	// apps that are bound to that service, at the same port, and is deleted with it.
+	OfService bool `json:"of_service,omitempty" since:"2"`
 }
 
 // Balancing says how a route's requests are spread over instances.

@@ -50,7 +50,7 @@ func lookUp(v *state.View, guid string) *entry {
 	e := &entry{created: r.CreatedAt, route: routing.Route{
 		Key: keyOf(r, d), GUID: guid, Balancing: routing.Balancing(r.Balancing),
 	}}
-	for _, d := range v.DestinationsOfRoute(guid) {
+	for _, d := range append(v.DestinationsOfRoute(guid), v.BoundToRoute(guid)...) {
 		if a, ok := v.App(d.AppGUID); ok {
 			p, _ := v.ProcessByType(a.GUID, d.ProcessType)
 			to := place{

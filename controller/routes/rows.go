@@ -11,6 +11,7 @@ import (
 type tables struct {
 	routes       state.Seen[cf.Route]
 	destinations state.Seen[cf.Destination]
+	bindings     state.Seen[cf.ServiceBinding]
 	domains      state.Seen[cf.Domain]
 	apps         state.Seen[cf.App]
 	processes    state.Seen[cf.Process]
@@ -21,6 +22,7 @@ type tables struct {
 func watch(v *state.View) {
 	v.RouteRows("")
 	v.DestinationRows("")
+	v.BindingRows("")
 	v.DomainRows("")
 	v.AppRows("")
 	v.ProcessRows("")
@@ -51,6 +53,9 @@ func (t *tables) next(v *state.View) map[string]struct{} {
 	t.destinations.Next(v.DestinationRows, func(d *cf.Destination) string { return d.GUID }, func(was, is *cf.Destination) {
 		out[state.Either(was, is).RouteGUID] = struct{}{}
 	})
+	t.bindings.Next(v.BindingRows, func(b *cf.ServiceBinding) string { return b.GUID }, func(was, is *cf.ServiceBinding) {
+		out[state.Either(was, is).ServiceInstanceGUID] = struct{}{} // a harbor service has a route with its GUID
+	})
 	renamed := map[string]struct{}{}
 	t.domains.Next(v.DomainRows, func(d *cf.Domain) string { return d.GUID }, func(was, is *cf.Domain) {
 		if was == nil || is == nil || was.Name != is.Name {
@@ -65,7 +70,7 @@ func (t *tables) next(v *state.View) map[string]struct{} {
 		}
 	}
 	ofApp := func(guid string) {
-		for _, d := range v.DestinationsOfApp(guid) {
+		for _, d := range append(v.DestinationsOfApp(guid), v.BoundPortsOfApp(guid)...) {
 			out[d.RouteGUID] = struct{}{}
 		}
 	}

@@ -37,10 +37,18 @@ func (v *View) DestinationsOfApp(guid string) []cf.Destination {
 // maxPorts is how many ports of a process routes can lead to, as in Cloud Foundry.
 const maxPorts = 10
 
+// checkPorts refuses too many ports beside the usual one.
+func checkPorts(n int) error {
+	if n >= maxPorts {
+		return cf.ErrUnprocessable.With("Process must have at most %d exposed ports.", maxPorts)
+	}
+	return nil
+}
+
 // portsOf are the ports of a process that routes lead to, but for the usual one.
-func portsOf(tx *Tx, app, processType string) []int {
+func portsOf(r reader, app, processType string) []int {
 	var out []int
-	for d := range destinations.each(tx, "app", app) {
+	for _, d := range append(destinations.list(r, "app", app), boundPorts(r, "app", app)...) {
 		if d.ProcessType == processType && d.Port != 0 {
 			out = append(out, d.Port)
 		}
@@ -85,8 +93,8 @@ var MapRoute = noResult(newAudited("cf.route.map", 1, func(tx *Tx, in RouteMappi
 		}
 		d.RouteGUID = r.GUID
 		destinations.put(tx, d)
-		if len(portsOf(tx, d.AppGUID, d.ProcessType)) >= maxPorts {
-			return none{}, cf.ErrUnprocessable.With("Process must have at most %d exposed ports.", maxPorts)
+		if err := checkPorts(len(portsOf(tx, d.AppGUID, d.ProcessType))); err != nil {
+			return none{}, err
 		}
 		old = append(old, d)
 	}

@@ -125,6 +125,11 @@ var DeleteDomain = noResult(newAudited("cf.domain.delete", 1, func(tx *Tx, in Ta
 	if len(d.SharedOrgs) > 0 {
 		return none{}, cf.ErrUnprocessable.With("This domain is shared with other organizations. Unshare before deleting.")
 	}
+	for r := range routes.each(tx, "domain", d.GUID) {
+		if r.OfService {
+			return none{}, cf.ErrUnprocessable.With("Port %d of this domain belongs to a harbor service. Delete the service first.", r.Port)
+		}
+	}
 	removeDomain(tx, in.GUID)
 	return none{}, nil
 }))

@@ -2,11 +2,13 @@ package state
 
 import (
 	"context"
+	"math/rand/v2"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/stackato/stackato/controller/cf"
+	"github.com/stackato/stackato/wire/routing"
 )
 
 var routes = newTable[cf.Route]("cf_routes", byGUID(),
@@ -33,6 +35,19 @@ func (v *View) Route(guid string) (cf.Route, bool) { return routes.get(v, "id", 
 
 // RouteByPort finds a TCP route. No two have one port, whatever their domains.
 func (v *View) RouteByPort(port int) (cf.Route, bool) { return routes.get(v, "port", portKey(port)) }
+
+// FreePort picks a port that no TCP route has, at random.
+func (v *View) FreePort() (int, error) {
+	const ports = routing.LastPort - routing.FirstPort + 1
+	first := rand.N(ports)
+	for i := range ports {
+		port := routing.FirstPort + (first+i)%ports
+		if _, taken := v.RouteByPort(port); !taken {
+			return port, nil
+		}
+	}
+	return 0, cf.ErrUnprocessable.With("There are no more ports available for router group: default-tcp. Please contact your administrator for more information.")
+}
 
 // RouteByAddress finds the route of a host, or else a [cf.Route.Label], and path in a domain.
 func (v *View) RouteByAddress(domainGUID, host, path string) (cf.Route, bool) {
@@ -203,6 +218,9 @@ var UpdateRoute = newAudited("cf.route.update", 1, func(tx *Tx, in RouteUpdate) 
 })
 
 func moveRoute(tx *Tx, r *cf.Route, space string) error {
+	if r.OfService {
+		return errServicePort
+	}
 	s, err := getSpace(tx, space)
 	if err != nil {
 		return err
@@ -220,8 +238,12 @@ func moveRoute(tx *Tx, r *cf.Route, space string) error {
 
 // DeleteRoute removes a route.
 var DeleteRoute = noResult(newAudited("cf.route.delete", 1, func(tx *Tx, in Target) (none, error) {
-	if _, err := getRoute(tx, in.GUID); err != nil {
+	r, err := getRoute(tx, in.GUID)
+	if err != nil {
 		return none{}, err
+	}
+	if r.OfService {
+		return none{}, errServicePort
 	}
 	removeRoute(tx, in.GUID)
 	return none{}, nil
@@ -249,7 +271,7 @@ func (s *Store) DeleteUnmappedRoutes(ctx context.Context, t Target) (bool, error
 func removeSpaceRoutes(tx *Tx, space string, unmappedOnly bool) (left bool) {
 	n := 0
 	for _, r := range routes.list(tx, "space", space) {
-		if unmappedOnly && destinations.has(tx, "route", r.GUID) {
+		if unmappedOnly && (r.OfService || destinations.has(tx, "route", r.GUID)) {
 			continue
 		}
 		if n++; n > 500 {

@@ -26,6 +26,11 @@ func (v *View) DestinationRows(prefix string) Rows[cf.Destination] {
 	return rowsOf(v, destinations, prefix)
 }
 
+// BindingRows returns the service bindings and keys.
+func (v *View) BindingRows(prefix string) Rows[cf.ServiceBinding] {
+	return rowsOf(v, serviceBindings, prefix)
+}
+
 // DomainRows returns the domains.
 func (v *View) DomainRows(prefix string) Rows[cf.Domain] { return rowsOf(v, domains, prefix) }
 

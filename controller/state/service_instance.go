@@ -120,6 +120,7 @@ var DeleteServiceInstance = noResult(newAudited("cf.service_instance.delete", 1,
 }))
 
 func removeServiceInstance(tx *Tx, i cf.ServiceInstance, at time.Time) {
+	removeServicePort(tx, i.GUID)
 	serviceBindings.remove(tx, "instance", i.GUID)
 	routeBindings.remove(tx, "instance", i.GUID)
 	serviceOperations.remove(tx, "instance", i.GUID)

@@ -12,6 +12,9 @@ import (
 
 // Bind implements domain.ServiceBroker.
 func (b *Broker) Bind(ctx context.Context, id, binding string, d domain.BindDetails, _ bool) (domain.Binding, error) {
+	if r, _ := b.State.Local().Route(id); r.OfService {
+		return ports{b.Config}.bind(r, d.AppGUID)
+	}
 	e, found := b.engine(d.ServiceID)
 	row, placed := b.State.Local().DataServerOf(id)
 	if !found || !placed {
@@ -30,6 +33,9 @@ func (b *Broker) Bind(ctx context.Context, id, binding string, d domain.BindDeta
 
 // Unbind implements domain.ServiceBroker.
 func (b *Broker) Unbind(ctx context.Context, id, binding string, d domain.UnbindDetails, _ bool) (domain.UnbindSpec, error) {
+	if r, _ := b.State.Local().Route(id); r.OfService {
+		return domain.UnbindSpec{}, nil // routers follow the bindings
+	}
 	e, found := b.engine(d.ServiceID)
 	row, placed := b.State.Local().DataServerOf(id)
 	if !found || !placed {

@@ -65,6 +65,8 @@ type Config struct {
 	Nodes     Nodes
 	Scheduler Scheduler
 	Consul    Consul
+	// Domain is that of the cluster.
+	Domain string
 	// Image is that of servers, "" if none is set.
 	Image func() string
 	// Certificate makes a key and a certificate, PEM, for a server at an address and with a

@@ -29,6 +29,7 @@ import (
 	"github.com/stackato/stackato/jobs"
 	"github.com/stackato/stackato/services/engine"
 	"github.com/stackato/stackato/services/filesystem"
+	"github.com/stackato/stackato/services/harbor"
 	"github.com/stackato/stackato/wire/dataservice"
 )
 
@@ -325,18 +326,28 @@ type open struct{}
 func (open) Seal(plain []byte, _ string) ([]byte, error)  { return plain, nil }
 func (open) Open(sealed []byte, _ string) ([]byte, error) { return sealed, nil }
 
-// lead does the work of a Primary until the test ends or it is killed; then the
-// next one goes on.
-func (c *cloud) lead() {
-	quiet := slog.New(slog.DiscardHandler)
-	b := New(Config{
-		Engines: func() []Engine {
-			return []Engine{{played{c, offering(false)}, offering(false)}, {played{c, offering(true)}, offering(true)}, {played{c, backed()}, backed()}, {filesystem.Engine{}, filesystem.Engine{}.Describe()}}
+var quiet = slog.New(slog.DiscardHandler)
+
+// broker makes the broker of some engines in this cloud.
+func (c *cloud) broker(engines ...engine.Engine) *Broker {
+	return New(Config{
+		Domain: "example.com",
+		Engines: func() (out []Engine) {
+			for _, e := range engines {
+				out = append(out, Engine{e, e.Describe()})
+			}
+			return out
 		},
 		State: c.store, Sealer: open{}, Nodes: c, Scheduler: c, Consul: c, Image: c.setting,
 		Certificate: c.issue, Authorities: func() string { return string(encode(c.ca.Raw)) }, NewID: uuid.NewString, Now: func() time.Time { return time.Now().UTC().Add(c.ahead()) }, Logger: quiet,
 		BackupPolicy: func() BackupPolicy { return c.policy }, BackupStore: func(string) (string, []string, error) { return "", nil, nil },
 	})
+}
+
+// lead does the work of a Primary until the test ends or it is killed; then the
+// next one goes on.
+func (c *cloud) lead() {
+	b := c.broker(played{c, offering(false)}, played{c, offering(true)}, played{c, backed()}, filesystem.Engine{}, harbor.Engine{})
 	worker := osb.New(osb.Config{
 		State: c.store, Sealer: open{}, Client: osb.NewClient(nil, b.Transport()), NewID: uuid.NewString,
 		Now: func() time.Time { return time.Now().UTC() }, Logger: quiet, Pace: func(int) time.Duration { return time.Millisecond },

@@ -24,7 +24,7 @@ func TestIdle(t *testing.T) {
 		time.Sleep(time.Hour)
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if n := c.asked - before; n < 60 || n > 3000 {
+		if n := c.asked - before; n < 60 || n > 3360 { // each plan of the catalog takes 360
 			t.Errorf("nodes were asked for %d times in an hour", n)
 		}
 	})

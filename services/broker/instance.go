@@ -23,8 +23,11 @@ const (
 	callWithin   = 30 * time.Second
 )
 
-// refused makes the final refusals of an engine known as such.
+// refused makes the final refusals of an engine or of the state known as such.
 func refused(err error) error {
+	if e, found := errors.AsType[*cf.Error](err); found && e.Status < http.StatusInternalServerError {
+		err = engine.Refusal(e.Detail)
+	}
 	if r, final := errors.AsType[engine.Refusal](err); final {
 		return apiresponses.NewFailureResponse(r, http.StatusUnprocessableEntity, "refused")
 	}
@@ -40,6 +43,9 @@ func (b *Broker) Provision(ctx context.Context, id string, d domain.ProvisionDet
 	t, err := b.cloned(id, e, d)
 	if err != nil {
 		return domain.ProvisionedServiceSpec{}, refused(err)
+	}
+	if e.Offering.Port {
+		return domain.ProvisionedServiceSpec{}, refused(ports{b.Config}.create(ctx, id, d.SpaceGUID))
 	}
 	copies, _ := b.State.Local().Backups(t.From)
 	from, _ := b.State.Local().DataServerOf(t.From)
@@ -115,7 +121,7 @@ func (b *Broker) Update(ctx context.Context, id string, d domain.UpdateDetails, 
 		return domain.UpdateServiceSpec{}, refused(err)
 	}
 	done := domain.UpdateServiceSpec{IsAsync: t.ID != "", OperationData: t.token()}
-	if d.PlanID == "" || d.PlanID == d.PreviousValues.PlanID {
+	if d.PlanID == "" || d.PlanID == d.PreviousValues.PlanID || e.Offering.Port {
 		return done, nil
 	}
 	if err := fixed(e, d.PreviousValues.PlanID, d.PlanID); err != nil {
@@ -136,6 +142,9 @@ func (b *Broker) Update(ctx context.Context, id string, d domain.UpdateDetails, 
 // Deprovision implements domain.ServiceBroker. A server that holds nothing else is
 // removed as a whole, whether it answers or not.
 func (b *Broker) Deprovision(ctx context.Context, id string, d domain.DeprovisionDetails, _ bool) (domain.DeprovisionServiceSpec, error) {
+	if r, _ := b.State.Local().Route(id); r.OfService {
+		return domain.DeprovisionServiceSpec{}, state.DeleteServicePort.Do(ctx, b.State, state.Target{GUID: id, At: b.Now()})
+	}
 	row, found := b.State.Local().DataServerOf(id)
 	if !found {
 		return domain.DeprovisionServiceSpec{}, apiresponses.ErrInstanceDoesNotExist

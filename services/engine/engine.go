@@ -76,6 +76,8 @@ type Offering struct {
 	Backend string
 	// Files says that there is no server: an instance is a directory on its node.
 	Files bool
+	// Port says that there is no server: an instance is a port of the routers.
+	Port bool
 	// Copies says that instances can be backed up and restored, see [Copy].
 	Copies bool
 	Plans  []Plan

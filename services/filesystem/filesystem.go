@@ -3,14 +3,13 @@
 package filesystem
 
 import (
-	"context"
 	"fmt"
 
 	"github.com/stackato/stackato/services/engine"
 )
 
 // Engine has nothing to do where others talk to a server.
-type Engine struct{}
+type Engine struct{ engine.NoServer }
 
 var _ engine.Engine = Engine{}
 
@@ -27,28 +26,4 @@ func (Engine) Describe() engine.Offering {
 		Description: "A directory that all instances of bound apps share", UID: 2000, Files: true, Copies: true,
 		Plans: []engine.Plan{plan("free", 512), plan("large", 5120)},
 	}
-}
-
-// Check implements engine.Engine.
-func (Engine) Check(context.Context, engine.Server) error { return nil }
-
-// Provision implements engine.Engine.
-func (Engine) Provision(context.Context, engine.Server, engine.Instance) error { return nil }
-
-// Deprovision implements engine.Engine.
-func (Engine) Deprovision(context.Context, engine.Server, engine.Instance) error { return nil }
-
-// Bind implements engine.Engine. What apps need to know the broker says.
-func (Engine) Bind(context.Context, engine.Server, engine.Instance, engine.Binding) (engine.Credentials, error) {
-	return engine.Credentials{}, nil
-}
-
-// Unbind implements engine.Engine.
-func (Engine) Unbind(context.Context, engine.Server, engine.Instance, engine.Binding) error {
-	return nil
-}
-
-// Enforce implements engine.Engine. The volume itself has a limit.
-func (Engine) Enforce(context.Context, engine.Server, engine.Instance) (engine.Usage, error) {
-	return engine.Usage{}, nil
 }

@@ -245,11 +245,11 @@ func pick(text, path string) (string, error) {
 			return "", fmt.Errorf("nothing below %q in %s", key, text)
 		}
 	}
-	s, ok := v.(string)
-	if !ok {
-		return "", fmt.Errorf("%s is no text in %s", path, text)
+	switch v.(type) {
+	case string, float64:
+		return fmt.Sprint(v), nil
 	}
-	return s, nil
+	return "", fmt.Errorf("%s is neither text nor a number in %s", path, text)
 }
 
 // cmdLoad is load start URL and load stop [ALLOWED].
