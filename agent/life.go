@@ -165,7 +165,7 @@ func (l *life) serve(s rpc.Registrar) {
 	local.Register(s, l.agent.ops, l.Config.Logger)
 	ops.Serve(s, l.Node)
 	dea.Serve(s, l.Apps)
-	host.Serve(s, l.Host.Servers)
+	host.Serve(s, l.Host)
 	router.Serve(s, l.Router)
 }
 

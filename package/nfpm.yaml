@@ -30,6 +30,7 @@ contents:
   - {src: "${FILES}/bin/", dst: /opt/stackato/bin, type: tree, expand: true}
   - {src: /opt/stackato/bin/stackato-agent, dst: /usr/bin/stackato-agent, type: symlink}
   - {src: /opt/stackato/bin/kato, dst: /usr/bin/kato, type: symlink}
+  - {src: /opt/stackato/bin/stackato, dst: /usr/bin/stackato, type: symlink}
   - {src: package/data-disk, dst: /usr/lib/stackato/data-disk, file_info: {mode: 0755}}
   - {src: package/load-image, dst: /usr/lib/stackato/load-image, file_info: {mode: 0755}}
   - {src: package/install-package, dst: /usr/lib/stackato/install-package, file_info: {mode: 0755}}

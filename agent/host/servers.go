@@ -11,6 +11,8 @@ import (
 	"regexp"
 	"strings"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/stackato/stackato/agent/fence"
 	"github.com/stackato/stackato/agent/fence/volume"
 	"github.com/stackato/stackato/agent/platform"
@@ -27,7 +29,9 @@ import (
 type Servers string
 
 // Serve registers what a node does for the servers that the Primary places on it.
-func Serve(s rpc.Registrar, dir Servers) {
+func Serve(s rpc.Registrar, p *Part) {
+	dir := p.Servers
+	rpc.HandleRaw(s, platform.MethodDownload, downloads{p, semaphore.NewWeighted(maxDownloads)}.start)
 	rpc.Handle(s, platform.MethodPutServer, func(ctx context.Context, _ rpc.Caller, req *dataservice.Server) (*rpc.Empty, error) {
 		err := dir.Put(*req)
 		if err == nil && req.SizeMB > 0 {

@@ -90,7 +90,7 @@ func (c *cloud) makeParts() {
 			AppSSH:  c.host("ssh") + ":443", SSHFingerprint: c.sshFingerprint,
 		},
 		BlobStore: c.blobs, Packages: c.packages, Sealer: sealer{env.Ring},
-		Instances: c.instances, Brokers: brokers, Logs: env.Logs, RateLimits: c.settings.rateLimits,
+		Instances: c.instances, Brokers: brokers, Data: c.data.Access(), Logs: env.Logs, RateLimits: c.settings.rateLimits,
 		Cluster:      newOperator(datadir.Dir(filepath.Dir(env.Dir)).Socket()),
 		PushShowsLog: c.settings.pushShowsLog, Now: c.now, Logger: env.Logger,
 		Unplaced: func(ctx context.Context, process, version string) (string, error) {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"io"
 	"strings"
 
 	"github.com/google/uuid"
@@ -106,6 +107,11 @@ func (d dataNodes) PutServer(ctx context.Context, id string, s dataservice.Serve
 func (d dataNodes) RemoveServer(ctx context.Context, id string, r dataservice.Removal) error {
 	_, err := ask(ctx, d.cloudNodes, id, platform.MethodRemoveServer, r)
 	return err
+}
+
+// Download implements broker.Nodes.
+func (d dataNodes) Download(ctx context.Context, id string, r dataservice.Download) (io.ReadCloser, error) {
+	return askRaw(ctx, d.cloudNodes, id, platform.MethodDownload, r, nil)
 }
 
 // dataConsul implements broker.Consul.

@@ -98,8 +98,9 @@ type Config struct {
 	// "" if it does. nil says nothing.
 	Unplaced func(ctx context.Context, process, version string) (string, error)
 	Logs     LogWriter
-	Cluster  Cluster     // for operators; nil: the calls are not there
-	Brokers  *osb.Client // asks service brokers for parameters; nil asks none
+	Cluster  Cluster      // for operators; nil: the calls are not there
+	Brokers  *osb.Client  // asks service brokers for parameters; nil asks none
+	Data     DataServices // nil: no tunnels and no downloads of backups
 	Limits   Limits
 	// RateLimits are asked for at each request; nil limits nothing.
 	RateLimits func() RateLimits
@@ -116,10 +117,12 @@ type Config struct {
 // is safe for concurrent use.
 type API struct {
 	Config
-	handler http.Handler
-	limiter *limiter
-	waits   *waits
-	// EndWaits answers the requests that are held, and holds none any more:
+	handler  http.Handler
+	limiter  *limiter
+	waits    *waits
+	streams  *streams
+	stopping context.Context // ended by EndWaits
+	// EndWaits answers the requests that are held, holds none any more, and ends tunnels:
 	// call it when the server shuts down.
 	EndWaits context.CancelFunc
 }
@@ -146,7 +149,7 @@ func New(c Config) *API {
 	}
 	c.Limits = c.Limits.withDefaults()
 	stopping, endWaits := context.WithCancel(context.Background())
-	a := &API{Config: c, limiter: newLimiter(), waits: newWaits(stopping), EndWaits: endWaits}
+	a := &API{Config: c, limiter: newLimiter(), waits: newWaits(stopping), streams: &streams{byUser: map[string]int{}}, stopping: stopping, EndWaits: endWaits}
 	a.handler = a.serveRoutes(a.routes())
 	return a
 }

@@ -21,6 +21,8 @@ func (a *API) serviceInstanceRoutes() []route {
 		{"GET", "/v3/service_instances/{guid}/credentials", auth.ServiceSecrets, "Show a service instance's credentials.", with((*request).serviceInstance, getServiceCredentials)},
 		{"GET", "/v3/service_instances/{guid}/parameters", auth.ServiceRead, "Show the parameters of a managed service instance, if its broker tells them.", with((*request).serviceInstance, getServiceParameters)},
 		{"GET", "/v3/service_instances/{guid}/backups", auth.GlobalWrite, "Show where the backups of a service instance are, which may be deleted, and their password. Stackato's own.", with((*request).backups, getServiceBackups)},
+		{"GET", "/v3/service_instances/{guid}/backups/download", auth.ServiceWrite, "Download the latest backup, or the last one before `at`. Stackato's own.", with((*request).serviceInstance, downloadBackup)},
+		{"GET", "/v3/service_instances/{guid}/tunnel", auth.ServiceWrite, "Connect to the server of a data service through a WebSocket. Stackato's own.", with((*request).serviceInstance, tunnelToService)},
 		{"GET", "/v3/service_instances/{guid}/relationships/shared_spaces", auth.ServiceRead, "List the other spaces that can bind a service instance.", with((*request).serviceInstance, listServiceSpaces)},
 		{"POST", "/v3/service_instances/{guid}/relationships/shared_spaces", auth.ServiceWrite, "Share a managed service instance with spaces.", with((*request).serviceInstance, shareServiceInstance)},
 		{"DELETE", "/v3/service_instances/{guid}/relationships/shared_spaces/{space}", auth.ServiceWrite, "Stop sharing a service instance with a space.", with((*request).serviceInstance, unshareServiceInstance)},

@@ -9,6 +9,7 @@ package broker
 
 import (
 	"context"
+	"io"
 	"log/slog"
 	"slices"
 	"sync"
@@ -39,6 +40,8 @@ type Nodes interface {
 	// PutServer and RemoveServer change the files of a server on its node.
 	PutServer(ctx context.Context, node string, s dataservice.Server) error
 	RemoveServer(ctx context.Context, node string, r dataservice.Removal) error
+	// Download has a node read a backup.
+	Download(ctx context.Context, node string, d dataservice.Download) (io.ReadCloser, error)
 }
 
 // Scheduler runs the servers' containers.

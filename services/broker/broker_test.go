@@ -10,6 +10,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"math/big"
 	"net"
@@ -195,6 +196,10 @@ func (c *cloud) PutServer(_ context.Context, _ string, s dataservice.Server) err
 
 func (c *cloud) RemoveServer(_ context.Context, _ string, r dataservice.Removal) error {
 	return c.effect(func() { delete(c.files, r.ID) })
+}
+
+func (c *cloud) Download(context.Context, string, dataservice.Download) (io.ReadCloser, error) {
+	return nil, errors.ErrUnsupported // test/e2e downloads from real nodes
 }
 
 func (c *cloud) Run(_ context.Context, s jobs.DataServer) error {

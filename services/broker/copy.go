@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -161,22 +162,33 @@ type run struct {
 	engine.Copy
 }
 
+// repository tells a program where the backups are and how to open them.
+func (c Config) repository(b cf.Backups, to *engine.Copy) error {
+	password, err := state.OpenCredentials(c.Sealer, b.GUID, b.Password)
+	to.Password, to.Repository = string(password), cmp.Or(b.Store, dataservice.DataMount)
+	if err == nil && b.Store != "" {
+		_, to.Store, err = c.BackupStore(b.GUID)
+	}
+	return err
+}
+
+// userOfCopies owns the backups and runs their programs.
+func (e Engine) userOfCopies() int {
+	if e.Offering.Files {
+		return e.Offering.UID // it reads the files as their owner
+	}
+	return engine.UserOfCopies
+}
+
 // run runs a program until it has ended.
 func (c *copier) run(ctx context.Context, b cf.Backups, r run) error {
-	password, err := state.OpenCredentials(c.Sealer, b.GUID, b.Password)
-	if err != nil {
+	if err := c.repository(b, &r.Copy); err != nil {
 		return err
 	}
-	r.Offering, r.CA, r.Password, r.Repository = r.e.Offering.Name, c.Authorities(), string(password), dataservice.DataMount
-	if b.Store != "" {
-		if _, r.Store, err = c.BackupStore(b.GUID); err != nil {
-			return err
-		}
-		r.Repository = b.Store
-	}
-	user := engine.UserOfCopies
-	if r.e.Offering.Files { // it reads them as their owner
-		user, r.Credentials = r.e.Offering.UID, engine.Credentials{}
+	r.Offering, r.CA = r.e.Offering.Name, c.Authorities()
+	user := r.e.userOfCopies()
+	if r.e.Offering.Files {
+		r.Credentials = engine.Credentials{}
 	}
 	files := dataservice.Server{
 		ID: b.GUID, Role: jobs.BackupsDir, UID: user, Env: r.Env(), HasData: b.Store == "" && len(b.Copies) > 0,
@@ -196,7 +208,7 @@ func (c *copier) run(ctx context.Context, b cf.Backups, r run) error {
 		job.Reach = net.JoinHostPort(r.server.Host, strconv.Itoa(r.server.Port))
 		job.MemoryMB += r.e.plan(r.row.PlanID).MemoryMB
 	}
-	err = c.once(ctx, job)
+	err := c.once(ctx, job)
 	if ctx.Err() == nil { // else the next Primary may have written its own
 		files.Env = nil
 		err = errors.Join(err, c.Nodes.PutServer(ctx, r.node, files))

@@ -28,11 +28,12 @@ type Copy struct {
 	Keep int
 }
 
-// Programs of a Copy. Forget deletes all copies.
+// Programs of a Copy. Forget deletes all copies. Download writes one to standard output, and may run beside the others.
 const (
-	Backup  = "/usr/lib/stackato/services/backup"
-	Restore = "/usr/lib/stackato/services/restore"
-	Forget  = "/usr/lib/stackato/services/forget"
+	Backup   = "/usr/lib/stackato/services/backup"
+	Restore  = "/usr/lib/stackato/services/restore"
+	Forget   = "/usr/lib/stackato/services/forget"
+	Download = "/usr/lib/stackato/services/download"
 )
 
 // UserOfCopies runs them.

@@ -41,6 +41,18 @@ type Removal struct {
 	Role string `json:"role"`
 }
 
+// Download asks a node for the output of a program that reads a backup.
+type Download struct {
+	ID string `json:"id"` // of the service instance
+	// Local says that the backups are on this node: the program finds them at DataMount.
+	Local   bool   `json:"local"`
+	Image   string `json:"image"`
+	Program string `json:"program"`
+	UID     int    `json:"uid"`
+	// Env is the program's environment, NAME=value. It holds secrets.
+	Env []string `json:"env"`
+}
+
 // Paths inside of a server's container.
 const (
 	DataMount   = "/data"
