@@ -29,7 +29,9 @@ locals {
     "consul-gossip" = { protocol = "udp", from = 8301, to = 8301 }
     "nomad-rpc"     = { protocol = "tcp", from = 4647, to = 4648 }
     "nomad-gossip"  = { protocol = "udp", from = 4648, to = 4648 }
-    "apps-and-data" = { protocol = "tcp", from = 20000, to = 32000 }
+    "apps-tcp"      = { protocol = "tcp", from = 20000, to = 32000 }
+    "apps-udp"      = { protocol = "udp", from = 20000, to = 32000 }
+    "data-services" = { protocol = "tcp", from = 12000, to = 19999 }
   }
 }
 

@@ -6,10 +6,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stackato/stackato/test/doctable"
 	"github.com/stackato/stackato/test/moto"
 )
 
@@ -207,4 +211,26 @@ func replaceIn(file, old, with string) error {
 		return err
 	}
 	return os.WriteFile(file, []byte(strings.Replace(string(text), old, with, 1)), 0o600)
+}
+
+// TestSecurityGroupHasThePortsOfNodes compares terraform/ with the table of ports. No other test can
+// notice a closed port: moto carries no traffic.
+func TestSecurityGroupHasThePortsOfNodes(t *testing.T) {
+	node, err := doctable.ReadNode("../docs/operator/ports-and-files.md")
+	must(t, err)
+	text, err := os.ReadFile("../terraform/firewall.tf")
+	must(t, err)
+	rules := regexp.MustCompile(`protocol = "(\w+)", from = (\d+), to = (\d+)`).FindAllStringSubmatch(string(text), -1)
+	for _, p := range node.Ports {
+		for _, protocol := range p.Protocols {
+			open := slices.ContainsFunc(rules, func(rule []string) bool {
+				from, _ := strconv.Atoi(rule[2])
+				to, _ := strconv.Atoi(rule[3])
+				return rule[1] == protocol && from <= p.First && p.Last <= to
+			})
+			if p.Bind == doctable.BindNode && !open {
+				t.Errorf("machines cannot reach each other at %d-%d/%s: %s", p.First, p.Last, protocol, p.Owner)
+			}
+		}
+	}
 }
