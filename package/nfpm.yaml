@@ -24,6 +24,7 @@ depends:
   - iproute2
   - procps
   - e2fsprogs
+  - btrfs-progs
   - ca-certificates
 
 contents:

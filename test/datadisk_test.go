@@ -191,3 +191,15 @@ func TestDataDiskIsFinished(t *testing.T) {
 		t.Errorf("%v: the boot says:\n%s", err, out)
 	}
 }
+
+// TestDataDiskOfBtrfs: a volume that an operator has formatted so is mounted, and grows.
+func TestDataDiskOfBtrfs(t *testing.T) {
+	d := newDisks(t)
+	if exec.Command("sh", "-c", "grep -qw btrfs /proc/filesystems || modprobe btrfs").Run() != nil {
+		t.Skip("this kernel has no btrfs")
+	}
+	d.shell(`mkfs.btrfs -q -L stackato --byte-count 256M "$1"`, d.attach("vol", 512))
+	if out := d.mustBoot("df --output=fstype,size -BM stackato | xargs"); !strings.Contains(out, "btrfs 512M") {
+		t.Errorf("the boot says:\n%s", out)
+	}
+}

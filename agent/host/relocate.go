@@ -54,11 +54,11 @@ func (d Servers) Relocate(to string) (*Relocation, error) {
 	if r.Bytes, err = size(from); err != nil {
 		return nil, err
 	}
-	var disk unix.Statfs_t
-	if err := unix.Statfs(to, &disk); err != nil {
+	free, err := freeBytes(to)
+	if err != nil {
 		return nil, err
 	}
-	if free := int64(disk.Bavail) * disk.Bsize; free < r.Bytes+r.Bytes/50 {
+	if free < r.Bytes+r.Bytes/50 {
 		return nil, rpcerr.New(rpcerr.Exhausted, "the data take %d MB, and %s has room for %d MB", r.Bytes>>20, to, free>>20)
 	}
 	return r, d.attached()
@@ -114,6 +114,15 @@ func (d Servers) attached() error {
 
 // Copy copies the data, whose servers must have ended, and has the copy take their place.
 func (r *Relocation) Copy(ctx context.Context) error {
+	for _, s := range Servers(r.from).List("*") { // on btrfs cp would make plain directories
+		data := Servers(r.to).data(s)
+		if _, err := os.Stat(Servers(r.from).data(s)); err != nil {
+			continue // missing data must not look like empty ones
+		}
+		if err := errors.Join(os.MkdirAll(filepath.Dir(data), 0o700), makeData(ctx, data, s.LimitMB)); err != nil {
+			return errors.Join(err, empty(r.to))
+		}
+	}
 	out, err := exec.CommandContext(ctx, "cp", "--archive", "--sparse=always", "--no-target-directory", r.from, r.to).CombinedOutput()
 	if err == nil {
 		out, err = exec.CommandContext(ctx, "sync", "--file-system", r.to).CombinedOutput()

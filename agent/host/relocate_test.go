@@ -13,7 +13,7 @@ func TestRelocate(t *testing.T) {
 	dir := t.TempDir()
 	d := Servers(filepath.Join(dir, "services"))
 	s := dataservice.Server{ID: "7f9d5a52-94ad-4fe1-8e95-2a6e4d3f6f51", Role: "redis", UID: os.Getuid()}
-	if err := d.Put(s); err != nil {
+	if err := d.Put(t.Context(), s); err != nil {
 		t.Fatal(err)
 	}
 	file := filepath.Join(string(d), s.Role, s.ID, "data", "file")

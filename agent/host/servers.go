@@ -33,14 +33,18 @@ func Serve(s rpc.Registrar, p *Part) {
 	dir := p.Servers
 	rpc.HandleRaw(s, platform.MethodDownload, downloads{p, semaphore.NewWeighted(maxDownloads)}.start)
 	rpc.Handle(s, platform.MethodPutServer, func(ctx context.Context, _ rpc.Caller, req *dataservice.Server) (*rpc.Empty, error) {
-		err := dir.Put(*req)
+		err := dir.Put(ctx, *req)
 		if err == nil && req.SizeMB > 0 {
-			err = volume.Dir(filepath.Join(string(dir), req.Role, req.ID, "data")).Create(ctx, req.SizeMB, req.UID)
+			err = volume.Dir(dir.data(*req)).Create(ctx, req.SizeMB, req.UID)
 		}
 		return &rpc.Empty{}, err
 	})
-	rpc.Handle(s, platform.MethodRemoveServer, func(_ context.Context, _ rpc.Caller, req *dataservice.Removal) (*rpc.Empty, error) {
-		return &rpc.Empty{}, dir.Remove(*req)
+	rpc.Handle(s, platform.MethodRemoveServer, func(ctx context.Context, _ rpc.Caller, req *dataservice.Removal) (*rpc.Empty, error) {
+		return &rpc.Empty{}, dir.Remove(ctx, *req)
+	})
+	rpc.Handle(s, platform.MethodRoom, func(_ context.Context, _ rpc.Caller, req *dataservice.RoomRequest) (*dataservice.Room, error) {
+		free, err := freeBytes(filepath.Join(string(dir), filepath.Base(req.Role))) // a role may have a disk of its own
+		return &dataservice.Room{FreeMB: int(free >> 20)}, err
 	})
 }
 
@@ -53,9 +57,13 @@ func (d Servers) path(role, id string) (string, error) {
 	return filepath.Join(string(d), role, id), nil
 }
 
+func (d Servers) data(s dataservice.Server) string {
+	return filepath.Join(string(d), s.Role, s.ID, "data")
+}
+
 // Put makes the directories of a server and writes its environment, which counts
 // from its next start on. Doing it again changes nothing.
-func (d Servers) Put(s dataservice.Server) error {
+func (d Servers) Put(ctx context.Context, s dataservice.Server) error {
 	dir, err := d.path(s.Role, s.ID)
 	if err != nil {
 		return err
@@ -71,8 +79,11 @@ func (d Servers) Put(s dataservice.Server) error {
 			return err
 		}
 	}
+	if err := makeData(ctx, data, s.LimitMB); err != nil {
+		return err
+	}
 	for _, path := range []string{data, config} {
-		if err := errors.Join(os.MkdirAll(path, 0o700), os.Chown(path, s.UID, s.UID)); err != nil {
+		if err := errors.Join(os.MkdirAll(path, 0o700), os.Chmod(path, 0o700), os.Chown(path, s.UID, s.UID)); err != nil {
 			return fmt.Errorf("directory of %s: %w", s.Role, err)
 		}
 	}
@@ -134,10 +145,10 @@ func (d Servers) end(ctx context.Context, dockerSocket string) error {
 }
 
 // Remove deletes a server's data. Its container must have ended.
-func (d Servers) Remove(r dataservice.Removal) error {
+func (d Servers) Remove(ctx context.Context, r dataservice.Removal) error {
 	dir, err := d.path(r.Role, r.ID)
 	if err != nil {
 		return err
 	}
-	return os.RemoveAll(dir)
+	return errors.Join(removeData(ctx, filepath.Join(dir, "data")), os.RemoveAll(dir))
 }

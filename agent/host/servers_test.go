@@ -15,7 +15,7 @@ import (
 func TestServers(t *testing.T) {
 	d := Servers(t.TempDir())
 	s := dataservice.Server{ID: "a1", Role: "redis", UID: os.Getuid(), Port: 12000, Env: []string{"A=it's\n$HOME `x`", "B=2"}}
-	if err := d.Put(s); err != nil {
+	if err := d.Put(t.Context(), s); err != nil {
 		t.Fatal(err)
 	}
 	dir := filepath.Join(string(d), "redis", "a1")
@@ -32,13 +32,13 @@ func TestServers(t *testing.T) {
 
 	// A server that has run gets no empty directory in place of its data.
 	s.HasData = true
-	if err := d.Put(s); err != nil {
+	if err := d.Put(t.Context(), s); err != nil {
 		t.Error(err)
 	}
 	if err := os.RemoveAll(dir); err != nil {
 		t.Fatal(err)
 	}
-	if err := d.Put(s); !errors.Is(err, rpcerr.Precondition) || !strings.Contains(err.Error(), dir) {
+	if err := d.Put(t.Context(), s); !errors.Is(err, rpcerr.Precondition) || !strings.Contains(err.Error(), dir) {
 		t.Errorf("without its data: %v", err)
 	}
 	if _, err := os.Stat(dir); err == nil {
@@ -46,7 +46,7 @@ func TestServers(t *testing.T) {
 	}
 
 	for _, id := range []string{"..", "../a1", "", "a/b"} {
-		if err := d.Remove(dataservice.Removal{ID: id, Role: "redis"}); !errors.Is(err, rpcerr.Invalid) {
+		if err := d.Remove(t.Context(), dataservice.Removal{ID: id, Role: "redis"}); !errors.Is(err, rpcerr.Invalid) {
 			t.Errorf("remove %q: %v", id, err)
 		}
 	}

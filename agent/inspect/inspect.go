@@ -61,6 +61,8 @@ type Env struct {
 	// with why one does not answer; ServicesDir is where their data are.
 	Servers     func(context.Context) map[string]error
 	ServicesDir string
+	// ServicesDisk describes how much room they take and what limits it; it may be nil.
+	ServicesDisk func() []string
 
 	Logger *slog.Logger // for stack traces of broken checks; default slog.Default()
 

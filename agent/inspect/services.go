@@ -26,6 +26,11 @@ func checkServices(ctx context.Context, env Env) []local.Finding {
 	if len(out) == 0 {
 		out = ok("all %d answer", len(all))
 	}
+	if env.ServicesDisk != nil {
+		for _, line := range env.ServicesDisk() {
+			out = append(out, ok("%s", line)...)
+		}
+	}
 	u, err := usageOf(env.ServicesDir)
 	if err != nil {
 		return append(out, failed("mount the disk that holds the data", "%v", err)...)

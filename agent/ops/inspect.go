@@ -9,6 +9,7 @@ import (
 	"github.com/stackato/stackato/agent/cluster"
 	"github.com/stackato/stackato/agent/cluster/pki"
 	"github.com/stackato/stackato/agent/fence"
+	"github.com/stackato/stackato/agent/host"
 	"github.com/stackato/stackato/agent/inspect"
 	"github.com/stackato/stackato/agent/local"
 	"github.com/stackato/stackato/agent/node"
@@ -82,6 +83,7 @@ func (r inspection) describe(env *inspect.Env) {
 	if env.Platform = r.Config.Platform; env.Platform {
 		env.Apps = r.appDifferences
 		env.ServicesDir = string(r.Host.Servers)
+		env.ServicesDisk = func() []string { return host.DescribeDisk(r.Host.Servers, a.Self.Roles.Strings()...) }
 		env.Servers = func(ctx context.Context) map[string]error {
 			return r.Host.Servers.Ask(ctx, a.Self.Address, r.Peers.Document().Running().Strings()...)
 		}

@@ -81,6 +81,7 @@ var (
 var (
 	MethodPutServer    = rpc.Method[dataservice.Server, rpc.Empty]{Name: "services.put", Callers: rpc.Controller}
 	MethodRemoveServer = rpc.Method[dataservice.Removal, rpc.Empty]{Name: "services.remove", Callers: rpc.Controller}
+	MethodRoom         = rpc.Method[dataservice.RoomRequest, dataservice.Room]{Name: "services.room", Callers: rpc.Controller, Timeout: 2 * time.Second}
 	MethodDownload     = rpc.RawMethod[dataservice.Download, rpc.Empty]{Name: "services.download", Callers: rpc.Controller, Idle: 2 * time.Minute}
 )
 

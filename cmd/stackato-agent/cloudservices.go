@@ -109,6 +109,15 @@ func (d dataNodes) RemoveServer(ctx context.Context, id string, r dataservice.Re
 	return err
 }
 
+// FreeMB implements broker.Nodes.
+func (d dataNodes) FreeMB(ctx context.Context, id, role string) (int, error) {
+	room, err := ask(ctx, d.cloudNodes, id, platform.MethodRoom, dataservice.RoomRequest{Role: role})
+	if err != nil {
+		return 0, err
+	}
+	return room.FreeMB, nil
+}
+
 // Download implements broker.Nodes.
 func (d dataNodes) Download(ctx context.Context, id string, r dataservice.Download) (io.ReadCloser, error) {
 	return askRaw(ctx, d.cloudNodes, id, platform.MethodDownload, r, nil)

@@ -40,6 +40,8 @@ type Nodes interface {
 	// PutServer and RemoveServer change the files of a server on its node.
 	PutServer(ctx context.Context, node string, s dataservice.Server) error
 	RemoveServer(ctx context.Context, node string, r dataservice.Removal) error
+	// FreeMB asks a node for the free space on the disk of a role.
+	FreeMB(ctx context.Context, node, role string) (int, error)
 	// Download has a node read a backup.
 	Download(ctx context.Context, node string, d dataservice.Download) (io.ReadCloser, error)
 }

@@ -44,6 +44,7 @@ type cloud struct {
 	running map[string]jobs.DataServer
 	users   map[string]bool // bindings
 	noRoom  bool
+	freeMB  map[string]int  // by node; 0 is plenty, and -1 does not answer
 	image   string          // of servers; they do not start in "bad", and do not answer in "mute"
 	tried   map[string]bool // servers that were started in it
 	nodes   []Node
@@ -196,6 +197,13 @@ func (c *cloud) PutServer(_ context.Context, _ string, s dataservice.Server) err
 
 func (c *cloud) RemoveServer(_ context.Context, _ string, r dataservice.Removal) error {
 	return c.effect(func() { delete(c.files, r.ID) })
+}
+
+func (c *cloud) FreeMB(_ context.Context, node, _ string) (int, error) {
+	if c.freeMB[node] < 0 {
+		return 0, context.DeadlineExceeded
+	}
+	return cmp.Or(c.freeMB[node], 1<<20), nil
 }
 
 func (c *cloud) Download(context.Context, string, dataservice.Download) (io.ReadCloser, error) {
@@ -527,6 +535,21 @@ func TestFullNode(t *testing.T) {
 	c.await("the other server to go", func(v *state.View) bool { return len(v.DataServers()) == 1 })
 	if s := c.store.Local().DataServers()[0]; s.Node != "n1" || !s.Holds("a") {
 		t.Errorf("server %+v", s)
+	}
+}
+
+// TestFullDisk: a node with a full disk gets no instance, nor does one that is down while there is another.
+func TestFullDisk(t *testing.T) {
+	c := newCloud(t)
+	c.nodes = nodes(3)
+	c.freeMB = map[string]int{c.nodes[0].ID: 100, c.nodes[1].ID: -1}
+	c.lead()
+	c.done(c.create("a", "shared-free"))
+	if s, _ := c.store.Local().DataServerOf("a"); s.Node != c.nodes[2].ID {
+		t.Errorf("the instance is on %s", s.Node)
+	}
+	if j := c.create("b", "shared-thrice"); !strings.Contains(fmt.Sprint(j.Errors), c.nodes[0].Name+" has 100 MB") {
+		t.Errorf("a plan for all three nodes: %s %v", j.State, j.Errors)
 	}
 }
 

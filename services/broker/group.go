@@ -39,9 +39,22 @@ func (b *Broker) placeGroup(ctx context.Context, instance string, e Engine, plan
 		return cf.DataServer{}, engine.Refuse("plan %s needs %d nodes with the role %s, and there are %d: an operator gives it to another one with: kato role add %[3]s --node NAME",
 			plan.Name, plan.Replicas, e.Offering.Role, len(nodes))
 	}
+	// A shared group that exists gets the instance, so its nodes need the room.
+	shared := slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool {
+		return !slices.ContainsFunc(b.State.Local().DataServersOn(n.ID), func(s cf.DataServer) bool {
+			return s.Group != "" && s.Shared && s.Service == e.Offering.Name && !s.Leaving
+		})
+	})
+	if len(shared) >= plan.Replicas {
+		nodes = shared
+	}
+	nodes, err := withRoom(ctx, b.Nodes, b.emptiest(nodes), e.Offering.Role, plan)
+	if err != nil {
+		return cf.DataServer{}, err
+	}
 	group, seed := b.NewID(), newSeed()
 	var rows []cf.DataServer
-	for _, n := range b.emptiest(nodes)[:plan.Replicas] {
+	for _, n := range nodes {
 		row, err := b.newServer(ctx, instance, e, plan.ID, n, seed, group)
 		if err != nil {
 			return row, err

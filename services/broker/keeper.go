@@ -149,7 +149,7 @@ func (k *Keeper) bring(ctx context.Context, row cf.DataServer, runs bool) error 
 	env := process.Env()
 	slices.Sort(env) // so that the same is the same
 	job.Version = version(env)
-	files := dataservice.Server{ID: row.GUID, Role: row.Role, UID: e.Offering.UID, Port: row.Port, Env: env, HasData: row.HasData}
+	files := dataservice.Server{ID: row.GUID, Role: row.Role, UID: e.Offering.UID, Port: row.Port, Env: env, HasData: row.HasData, LimitMB: diskLimitMB(process.Limits)}
 	if row.Group != "" {
 		if err := k.grant(ctx, row, process.Group); err != nil {
 			return err

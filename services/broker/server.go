@@ -65,7 +65,11 @@ func (b *Broker) place(ctx context.Context, instance string, e Engine, plan stri
 	if rest := slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return slices.Contains(full, n.ID) }); len(rest) > 0 {
 		nodes = rest
 	}
-	row, err := b.newServer(ctx, instance, e, plan, b.emptiest(nodes)[0], newSeed(), "")
+	nodes, err := withRoom(ctx, b.Nodes, b.emptiest(nodes), e.Offering.Role, e.plan(plan))
+	if err != nil {
+		return cf.DataServer{}, err
+	}
+	row, err := b.newServer(ctx, instance, e, plan, nodes[0], newSeed(), "")
 	if err != nil {
 		return row, err
 	}

@@ -24,6 +24,8 @@ type Server struct {
 	AdminPort int    `json:"admin_port,omitempty"`
 	// SizeMB is set for a directory that apps get attached. It has no process and no port.
 	SizeMB int `json:"size_mb,omitempty"`
+	// LimitMB bounds its files where the disk can do that; 0 is no bound.
+	LimitMB int `json:"limit_mb,omitempty"`
 	// Env is the container's environment, NAME=value. It holds secrets.
 	Env []string `json:"env,omitempty"`
 	// HasData says that the server has run before. A node never makes an empty folder
@@ -39,6 +41,16 @@ func AnyNode(port int) string { return "0.0.0.0:" + strconv.Itoa(port) }
 type Removal struct {
 	ID   string `json:"id"`
 	Role string `json:"role"`
+}
+
+// RoomRequest asks a node for the free space on the disk of a role.
+type RoomRequest struct {
+	Role string `json:"role"`
+}
+
+// Room is the answer.
+type Room struct {
+	FreeMB int `json:"free_mb"`
 }
 
 // Download asks a node for the output of a program that reads a backup.
