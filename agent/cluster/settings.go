@@ -112,6 +112,7 @@ func checkPlans(value json.RawMessage) error {
 		MemoryMB    uint32 `json:"memory_mb"`
 		SizeMB      uint32 `json:"size_mb"`
 		Connections uint32 `json:"connections"`
+		Units       uint32 `json:"units"`
 	}
 	d := json.NewDecoder(bytes.NewReader(value))
 	d.DisallowUnknownFields()

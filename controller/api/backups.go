@@ -2,7 +2,9 @@ package api
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/stackato/stackato/controller/auth"
@@ -10,8 +12,20 @@ import (
 	"github.com/stackato/stackato/controller/state"
 )
 
-// describeBackups says what cf service NAME shows as the message of an instance with
-// which nothing else is going on.
+// describeDataService is the message that cf service NAME shows while nothing else is going on: the limits of the plan and
+// the age of backups. cf has no other place for them. It is "" for services of other brokers.
+func (r *request) describeDataService(i cf.ServiceInstance, p cf.ServicePlan) string {
+	var sentences []string
+	var plan struct{ Bullets []string }
+	if _, own := r.view.DataServerOf(i.GUID); own && json.Unmarshal(p.BrokerMetadata, &plan) == nil && len(plan.Bullets) > 0 {
+		sentences = append(sentences, "Plan: "+strings.Join(plan.Bullets, ", "))
+	}
+	if b, found := r.view.Backups(i.GUID); found {
+		sentences = append(sentences, describeBackups(b, r.now))
+	}
+	return strings.Join(sentences, ". ")
+}
+
 func describeBackups(b cf.Backups, now time.Time) string {
 	text := "No backup yet"
 	if last := b.Latest(); !last.IsZero() {

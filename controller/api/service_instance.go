@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"net/url"
@@ -88,8 +89,8 @@ func presentServiceInstance(r *request, i cf.ServiceInstance) any {
 		out.Links["service_plan"], out.Links["parameters"] = link{Href: r.link("/v3/service_plans/", i.PlanGUID)}, link{Href: self + "/parameters"}
 		out.Links["shared_spaces"] = link{Href: self + "/relationships/shared_spaces"}
 		delete(out.Links, "credentials")
-		if b, found := r.view.Backups(i.GUID); found && out.LastOperation.State == cf.OperationSucceeded {
-			out.LastOperation.Description = describeBackups(b, r.now)
+		if out.LastOperation.State == cf.OperationSucceeded {
+			out.LastOperation.Description = cmp.Or(r.describeDataService(i, p), out.LastOperation.Description)
 		}
 	}
 	return out

@@ -113,12 +113,9 @@ func (b *Broker) Services(context.Context) ([]domain.Service, error) {
 			Metadata: &domain.ServiceMetadata{Shareable: new(true)},
 		}
 		for _, p := range o.Plans {
-			if !b.offers(e, p) {
-				continue
+			if b.offers(e, p) {
+				s.Plans = append(s.Plans, catalogPlan(p))
 			}
-			s.Plans = append(s.Plans, domain.ServicePlan{
-				ID: p.ID, Name: p.Name, Description: p.Description, Free: new(true), MaximumPollingDuration: new(int(copyWithin / time.Second)),
-			})
 		}
 		if len(s.Plans) > 0 {
 			out = append(out, s)

@@ -1,10 +1,15 @@
 package broker
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
+	"time"
+
+	"code.cloudfoundry.org/brokerapi/v13/domain"
 
 	"github.com/stackato/stackato/services/engine"
 )
@@ -15,6 +20,7 @@ type Plans map[string]map[string]*struct {
 	MemoryMB    int `json:"memory_mb"`
 	SizeMB      int `json:"size_mb"`
 	Connections int `json:"connections"`
+	Units       int `json:"units"`
 }
 
 const serverPlan = "server"
@@ -47,7 +53,8 @@ func (p Plans) Apply(o engine.Offering) engine.Offering {
 		}
 		plan := &o.Plans[i]
 		change(&plan.Limits, want.MemoryMB, want.SizeMB, want.Connections)
-		plan.Description = fmt.Sprintf("%d MB of data, %d connections", plan.SizeMB, plan.Connections)
+		plan.Units = want.Units
+		plan.Description = cmp.Or(strings.Join(facts(*plan), ", "), plan.Description, name)
 	}
 	return o
 }
@@ -58,4 +65,31 @@ func change(l *engine.Limits, memory, size, connections int) {
 			*to = n
 		}
 	}
+}
+
+// facts are the limits and the price of a plan, for people.
+func facts(p engine.Plan) (out []string) {
+	add := func(n int, what string) {
+		if n > 0 {
+			out = append(out, fmt.Sprint(n, " ", what))
+		}
+	}
+	add(p.SizeMB, "MB of data")
+	add(p.MemoryMB, "MB of memory")
+	add(p.Connections, "connections")
+	add(p.Replicas, "copies")
+	add(p.Units, "units a month")
+	return out
+}
+
+// catalogPlan is a plan as the Open Service Broker API describes it.
+func catalogPlan(p engine.Plan) domain.ServicePlan {
+	out := domain.ServicePlan{
+		ID: p.ID, Name: p.Name, Description: p.Description, Free: new(p.Units == 0), MaximumPollingDuration: new(int(copyWithin / time.Second)),
+		Metadata: &domain.ServicePlanMetadata{Bullets: facts(p)},
+	}
+	if p.Units > 0 {
+		out.Metadata.Costs = []domain.ServicePlanCost{{Amount: map[string]float64{"units": float64(p.Units)}, Unit: "MONTHLY"}}
+	}
+	return out
 }

@@ -91,6 +91,8 @@ type Plan struct {
 	// Replicas is how many servers on different nodes have the data; 0 for one. They
 	// are started with Process.Group.
 	Replicas int
+	// Units is its price for a month, in whatever operators count. Quotas can forbid plans that have one.
+	Units int
 	Limits
 }
 
