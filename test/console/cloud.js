@@ -42,6 +42,14 @@ export async function push(name, files, ...flags) {
   return cf('push', name, '-p', dir, '-m', '64M', '-k', '128M', ...flags)
 }
 
+/** Puts a file where the backups of a service belong; the result removes it. */
+export function blockBackups(service) {
+  const file = join(data, 'services/backups', service)
+  mkdirSync(dirname(file), { recursive: true })
+  writeFileSync(file, '')
+  return () => rmSync(file)
+}
+
 /** Starts nginx before the console, which collects answers as it comes; the result ends it. */
 export async function buffering(port) {
   const run = async (program, ...args) => (await promisify(execFile)(program, args)).stdout.trim()

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { admin, buffering, cf, findings, guid, killController, launch, logIn, makeCloud, org, push, removeCloud, url, visit } from './cloud.js'
+import { admin, blockBackups, buffering, cf, findings, guid, killController, launch, logIn, makeCloud, org, push, removeCloud, url, visit } from './cloud.js'
 
 const hostile = '<img src=x onerror=alert(1)>'
 const reader = { name: `${org}-reader`, password: 'Only-reads-1' }
@@ -197,6 +197,17 @@ test('a service is bound and unbound', async () => {
   await page.getByRole('button', { name: 'Unbind db' }).click()
   await page.getByRole('dialog').getByRole('button', { name: 'Unbind', exact: true }).click()
   await page.getByText('No service is bound to this app.').waitFor()
+})
+
+test('a backup that failed is red', async () => {
+  await cf('create-service', 'filesystem', 'free', 'files', '--wait')
+  const service = (await cf('service', 'files', '--guid')).trim()
+  const unblock = blockBackups(service)
+  await assert.rejects(cf('update-service', 'files', '-c', '{"backup": true}', '--wait'))
+  unblock()
+  await page.goto(`/services/${service}`)
+  await page.locator('.bad', { hasText: 'The last backup failed:' }).waitFor()
+  await cf('delete-service', 'files', '-f', '--wait')
 })
 
 test('an app goes back to an earlier revision', async () => {

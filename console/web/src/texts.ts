@@ -249,6 +249,8 @@ export const texts = {
     backups: {
       title: 'Backups',
       none: 'There are none yet. One is made each day.',
+      failed: 'The last backup failed:',
+      testFailed: 'The last backup could not be restored for a test:',
       make: 'Back up now',
       made: 'Made',
       restore: 'Restore',
