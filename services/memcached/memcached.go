@@ -1,12 +1,12 @@
-// Package memcached offers memcached: a server for each instance. A server has
-// one user, who is the same for all bindings: what an app knew after it was
-// unbound ends with the instance.
+// Package memcached offers memcached: a server for each instance, and a user for each binding.
 package memcached
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"strconv"
 
 	"github.com/stackato/stackato/services/engine"
@@ -28,18 +28,18 @@ func (Engine) Describe() engine.Offering {
 	}
 	return engine.Offering{
 		ID: "stackato-memcached", Name: "memcached", Role: "memcached", Tags: []string{"memcached", "cache"},
-		Description: "memcached 1.6: cache in memory, binary protocol with SASL", UID: 2106,
+		Description: "memcached 1.6: cache in memory, binary protocol with SASL", UID: 2106, Admin: true,
 		Plans: []engine.Plan{plan("free", 64, 200), plan("large", 512, 1000)},
 	}
 }
 
-// Check reports whether the server answers.
-func (Engine) Check(ctx context.Context, s engine.Server) error {
+// Check reports whether the server answers at both ports.
+func (e Engine) Check(ctx context.Context, s engine.Server) error {
 	c, err := dial(ctx, s.Host, s.Port, "stackato", s.AdminPassword)
 	if err != nil {
 		return err
 	}
-	return c.Close()
+	return errors.Join(c.Close(), e.Unbind(ctx, s, engine.Instance{}, engine.Binding{ID: "none"}))
 }
 
 // Provision does nothing: the limits are those that the server was started with.
@@ -48,16 +48,39 @@ func (Engine) Provision(context.Context, engine.Server, engine.Instance) error {
 // Deprovision does nothing: the instance is its server.
 func (Engine) Deprovision(context.Context, engine.Server, engine.Instance) error { return nil }
 
-// Bind returns the server's only user.
-func (Engine) Bind(_ context.Context, s engine.Server, _ engine.Instance, _ engine.Binding) (engine.Credentials, error) {
+// Bind creates a user.
+func (Engine) Bind(ctx context.Context, s engine.Server, _ engine.Instance, b engine.Binding) (engine.Credentials, error) {
+	if s.AdminPort == 0 {
+		return engine.Credentials{}, engine.Refuse("this cache is of an earlier release and cannot have more users: delete it and create it again")
+	}
 	return engine.Credentials{
-		Host: s.Host, Port: s.Port, User: "stackato", Password: s.AdminPassword,
-		Extra: map[string]any{"servers": s.Host + ":" + strconv.Itoa(s.Port)},
-	}, nil
+		Host: s.Host, Port: s.Port, User: b.User(), Password: b.Password,
+		Extra: map[string]any{"servers": net.JoinHostPort(s.Host, strconv.Itoa(s.Port))},
+	}, setUser(ctx, s, b.User(), b.Password)
 }
 
-// Unbind does nothing.
-func (Engine) Unbind(context.Context, engine.Server, engine.Instance, engine.Binding) error {
+// Unbind deletes the user. Connections that are open stay so: memcached cannot end them.
+func (Engine) Unbind(ctx context.Context, s engine.Server, _ engine.Instance, b engine.Binding) error {
+	if s.AdminPort == 0 {
+		return nil
+	}
+	return setUser(ctx, s, b.User(), "")
+}
+
+// setUser calls services/image/servers/memcached/users. An empty password deletes the user.
+func setUser(ctx context.Context, s engine.Server, user, password string) error {
+	c, err := (&tls.Dialer{Config: s.Config()}).DialContext(ctx, "tcp", net.JoinHostPort(s.Host, strconv.Itoa(s.AdminPort)))
+	if err != nil {
+		return fmt.Errorf("memcached: %w", err)
+	}
+	defer c.Close()
+	defer context.AfterFunc(ctx, func() { c.Close() })()
+	if _, err = fmt.Fprintln(c, s.AdminPassword, user, password); err == nil {
+		_, err = fmt.Fscanf(c, "ok\n")
+	}
+	if err != nil {
+		return fmt.Errorf("memcached did not change the user %s: %w", user, err)
+	}
 	return nil
 }
 

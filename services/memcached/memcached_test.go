@@ -11,19 +11,19 @@ import (
 	"github.com/stackato/stackato/services/engine/enginetest"
 )
 
-// TestMemcached: memcached keeps nothing, and its limits and users are those of its start.
+// TestMemcached: memcached keeps nothing but its users, and forgets what does not fit.
 func TestMemcached(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	e := Engine{}
 	s := enginetest.Start(t, e, engine.Limits{MemoryMB: 64, SizeMB: 8, Connections: 100}, "")
-	login := func() (conn, error) {
-		c, err := e.Bind(ctx, s.Server, engine.Instance{}, engine.Binding{})
-		if err != nil {
-			t.Fatal(err)
+	app := engine.Binding{ID: "a1b7e0d4-42a5-4a80-90b7-8f9f1ff6f001", Password: "first1234567890ab"}
+	for range 2 {
+		if _, err := e.Bind(ctx, s.Server, engine.Instance{}, app); err != nil {
+			t.Fatal(err, s.Logs())
 		}
-		return dial(ctx, c.Host, c.Port, c.User, c.Password)
 	}
+	login := func() (conn, error) { return dial(ctx, s.Host, s.Port, app.User(), app.Password) }
 	c, err := login()
 	if err != nil {
 		t.Fatal(err)
@@ -46,11 +46,24 @@ func TestMemcached(t *testing.T) {
 	s.Stop()
 	s.AdminPassword, s.Process.AdminPassword = "changed1234567890", "changed1234567890"
 	s.Create()
-	if err := e.Check(ctx, old); err == nil {
+	if e.Check(ctx, old) == nil || e.Unbind(ctx, old, engine.Instance{}, app) == nil {
 		t.Error("the former password still counts")
 	}
 	if c, err = login(); err != nil {
 		t.Fatal(err)
 	}
 	_ = c.Close()
+
+	for range 2 {
+		if err := e.Unbind(ctx, s.Server, engine.Instance{}, app); err != nil {
+			t.Fatal(err, s.Logs())
+		}
+	}
+	for range 2 { // the second time after a restart
+		if _, err := login(); err == nil || !strings.Contains(err.Error(), "Auth failure") {
+			t.Errorf("a user that was unbound: %v", err)
+		}
+		s.Kill()
+		s.Create()
+	}
 }
