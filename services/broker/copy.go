@@ -185,7 +185,7 @@ func (c *copier) run(ctx context.Context, b cf.Backups, r run) error {
 	if err := c.repository(b, &r.Copy); err != nil {
 		return err
 	}
-	r.Offering, r.CA = r.e.Offering.Name, c.Authorities()
+	r.Offering, r.CA, r.From.ID = r.e.Offering.Name, c.Authorities(), b.GUID
 	user := r.e.userOfCopies()
 	if r.e.Offering.Files {
 		r.Credentials = engine.Credentials{}

@@ -22,6 +22,8 @@ type Copy struct {
 	// with the variables of Store. It is encrypted with Password.
 	Repository, Password string
 	Store                []string
+	// From is the instance that the copy was made of.
+	From Instance
 	// At names the copy that is made or restored.
 	At time.Time
 	// Keep is how many copies stay; 14 if it is 0.
@@ -44,7 +46,7 @@ func (c Copy) Env() []string {
 	env := []string{
 		"SERVICE_ENGINE=" + c.Offering, "SERVICE_HOST=" + c.Credentials.Host, "SERVICE_PORT=" + strconv.Itoa(c.Credentials.Port),
 		"SERVICE_USER=" + c.Credentials.User, "SERVICE_PASSWORD=" + c.Credentials.Password, "SERVICE_NAME=" + c.Credentials.Name,
-		"SERVICE_CA=" + c.CA, "SERVICE_COPY=" + c.At.UTC().Format("20060102T150405.000Z"),
+		"SERVICE_FROM=" + c.From.Name(), "SERVICE_CA=" + c.CA, "SERVICE_COPY=" + c.At.UTC().Format("20060102T150405.000Z"),
 		"RESTIC_REPOSITORY=" + c.Repository, "RESTIC_PASSWORD=" + c.Password,
 	}
 	if c.Keep > 0 {

@@ -228,7 +228,7 @@ func (p *promises) fullDisk(t *testing.T) {
 	}
 }
 
-// copies makes a copy, changes the data, and restores it into another instance; for engines with one instance a server, the same.
+// copies makes a copy, changes the data, and restores it into another instance.
 func (p *promises) copies(t *testing.T, repository string, store []string) {
 	ctx := deadline(t, 3*time.Minute)
 	c := p.open(t, p.creds)
@@ -250,18 +250,14 @@ func (p *promises) copies(t *testing.T, repository string, store []string) {
 	}
 	o := p.Engine.Describe()
 	copied := engine.Copy{
-		Offering: o.Name, Credentials: p.server.Admin(p.one), CA: p.server.Process.CA, Repository: repository, Store: store, Password: "secret", Keep: 1,
+		Offering: o.Name, From: p.one, Credentials: p.server.Admin(p.one), CA: p.server.Process.CA, Repository: repository, Store: store, Password: "secret", Keep: 1,
 	}
 	for range 2 {
 		p.server.Copy(engine.Backup, copied, disk)
 	}
 	put(t, c, 5, "later")
 
-	into := p.one
-	if o.Shared {
-		into = p.two
-	}
-	creds, err := p.Engine.Bind(ctx, p.server.Server, into, engine.Binding{ID: binding2, Password: "other1234567890ab"})
+	creds, err := p.Engine.Bind(ctx, p.server.Server, p.two, engine.Binding{ID: binding2, Password: "other1234567890ab"})
 	if err != nil {
 		t.Fatal(err)
 	}
