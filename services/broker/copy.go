@@ -123,7 +123,7 @@ func (c *copier) restore(ctx context.Context, b *cf.Backups, at time.Time, into,
 		node = row.Node // the copies are in S3, or on a disk that all nodes have mounted
 	}
 	err = c.run(ctx, *b, run{
-		program: engine.Restore, e: e, row: row, server: server, node: node, Copy: engine.Copy{Credentials: user, At: at},
+		program: engine.Restore, e: e, row: row, server: server, node: node, into: into, Copy: engine.Copy{Credentials: user, At: at},
 	})
 	if err != nil {
 		return err
@@ -159,6 +159,7 @@ type run struct {
 	row     cf.DataServer // that it talks to
 	server  engine.Server
 	node    string // where it runs
+	into    string // the instance that a restore fills
 	engine.Copy
 }
 
@@ -189,6 +190,10 @@ func (c *copier) run(ctx context.Context, b cf.Backups, r run) error {
 	user := r.e.userOfCopies()
 	if r.e.Offering.Files {
 		r.Credentials = engine.Credentials{}
+	}
+	if r.e.Offering.Definitions {
+		r.server.Port = r.server.AdminPort
+		r.Credentials = r.server.Admin(engine.Instance{ID: cmp.Or(r.into, b.GUID)})
 	}
 	files := dataservice.Server{
 		ID: b.GUID, Role: jobs.BackupsDir, UID: user, Env: r.Env(), HasData: b.Store == "" && len(b.Copies) > 0,

@@ -80,7 +80,10 @@ type Offering struct {
 	Port bool
 	// Copies says that instances can be backed up and restored, see [Copy].
 	Copies bool
-	Plans  []Plan
+	// Definitions says that copies hold no data, only what apps have declared. The administrator
+	// makes and restores them at the second port.
+	Definitions bool
+	Plans       []Plan
 	// Withdrawn are plans that only instances have which were created before.
 	Withdrawn []Plan
 }

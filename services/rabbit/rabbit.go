@@ -41,8 +41,8 @@ func (Engine) Describe() engine.Offering {
 	replicated.Description = "a virtual host with 50 connections and 256 MB of messages, on three nodes: its queues outlive the loss of one"
 	return engine.Offering{
 		ID: "stackato-rabbit", Name: "rabbit", Role: "rabbit", Tags: []string{"rabbitmq", "amqp", "messaging"},
-		Description: "RabbitMQ 3.10: message queues by AMQP 0-9-1", UID: 2105, Admin: true, PeerPorts: 1, Equal: true,
-		Shared: true, Server: engine.Limits{MemoryMB: 512, Connections: 1000},
+		Description: "RabbitMQ 3.10: message queues by AMQP 0-9-1; backups hold no messages", UID: 2105, Admin: true, PeerPorts: 1, Equal: true,
+		Copies: true, Definitions: true, Shared: true, Server: engine.Limits{MemoryMB: 512, Connections: 1000},
 		Plans: []engine.Plan{plan("free", 256, 50), plan("large", 2048, 200), replicated},
 	}
 }

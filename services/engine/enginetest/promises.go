@@ -91,7 +91,7 @@ func Run(t *testing.T, c Case) {
 	if c.Backend == "" {
 		t.Run("a full disk loses nothing", p.fullDisk)
 	}
-	if c.Engine.Describe().Copies {
+	if o.Copies && !o.Definitions { // test/e2e clones those
 		t.Run("a copy can be restored into another instance", func(t *testing.T) { p.copies(t, "/copies", nil) })
 	}
 	if c.Bucket {
