@@ -13,9 +13,17 @@ import (
 	"github.com/stackato/stackato/services/redis"
 )
 
-// Engines returns one of each kind.
-func Engines() []engine.Engine {
+// Engines returns one of each kind. mongodImage is the operator's image of MongoDB, "" for none.
+func Engines(mongodImage string) []engine.Engine {
 	return []engine.Engine{
-		postgresql.Engine{}, mysql.Engine{}, redis.Engine{}, mongodb.Engine{}, rabbit.Engine{}, memcached.Engine{}, filesystem.Engine{}, harbor.Engine{},
+		postgresql.Engine{},
+		mysql.Engine{},
+		redis.Engine{},
+		mongodb.Engine{},
+		mongodb.Mongod{Image: mongodImage},
+		rabbit.Engine{},
+		memcached.Engine{},
+		filesystem.Engine{},
+		harbor.Engine{},
 	}
 }

@@ -49,6 +49,7 @@ const (
 	SettingBlobs            = "cloud/blobs"
 	blobKey                 = "cloud/blobs_key"
 	SettingServicesImage    = "services/image"
+	SettingMongodImage      = "services/mongod_image"
 	SettingServicesPlans    = "services/plans"
 	SettingServicesBackups  = "services/backups"
 	SettingMachineGroups    = "machines/groups"
@@ -68,6 +69,7 @@ func KnownSettings() []KnownSetting {
 		{SettingBlobs, json.RawMessage(`""`), "where packages and droplets are kept: s3://BUCKET/PREFIX?region=…, else the controllers' disks", 0, 0, checkBlobStores},
 		{blobKey, json.RawMessage(`""`), "ACCESS_KEY:SECRET_KEY for cloud/blobs, kept sealed; without it the machine's role counts", 0, 0, checkBlobKey},
 		{SettingServicesImage, json.RawMessage(`""`), "image that servers of data services run in, with its tag (scripts/services makes it)", 0, 0, nil},
+		{SettingMongodImage, json.RawMessage(`""`), "image of MongoDB, with its tag: the marketplace then has the service mongod", 0, 0, nil},
 		{SettingServicesPlans, json.RawMessage(`{}`), `changes of plans: {"redis": {"free": {"memory_mb": 96, "size_mb": 32, "connections": 50}, "large": null}}; see docs/operator/services.md`, 0, 0, checkPlans},
 		{SettingServicesBackups, json.RawMessage(`{"every_hours": 24, "copies": 14, "test_days": 7, "keep_days": 30}`), "how often each instance of a data service is backed up (0: never), how many copies stay, how often one is restored for a test, and how long they outlive the instance", 0, 0, checkBackups},
 		{SettingMachineGroups, json.RawMessage(`{}`), `groups of machines that follow the load: {"GROUP": {"driver": "aws", "min": 2, "max": 10, "free_memory_mb": 4096}}; see docs/operator/scaling.md`, 0, 0, checkGroups},

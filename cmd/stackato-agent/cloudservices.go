@@ -47,7 +47,7 @@ func (c *cloud) backupStore(instance string) (string, []string, error) {
 func (c *cloud) engines() []broker.Engine {
 	var out []broker.Engine
 	plans := broker.ParsePlans(c.env.Cluster.Setting(cluster.SettingServicesPlans))
-	for _, e := range services.Engines() {
+	for _, e := range services.Engines(c.settings.text(cluster.SettingMongodImage)) {
 		out = append(out, broker.Engine{Engine: e, Offering: plans.Apply(e.Describe())})
 	}
 	return out

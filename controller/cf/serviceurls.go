@@ -8,7 +8,7 @@ import (
 )
 
 // typeURLs are the variables of services whose name is not that of the variable.
-var typeURLs = map[string]string{"memcached": "MEMCACHE_URL", "rabbit": "RABBITMQ_URL"}
+var typeURLs = map[string]string{"memcached": "MEMCACHE_URL", "mongod": "MONGODB_URL", "rabbit": "RABBITMQ_URL"}
 
 // ServiceURLs makes the variables that frameworks look for from VCAP_SERVICES:
 // DATABASE_URL if there is one relational database, POSTGRESQL_URL, REDIS_URL and so

@@ -56,7 +56,7 @@ func (e Engine) like(p engine.Plan) (engine.Plan, bool) {
 
 // offers reports whether there are nodes for a plan, and for what is behind it.
 func (b *Broker) offers(e Engine, p engine.Plan) bool {
-	if max(p.Replicas, 1) > len(b.Nodes.With(e.Offering.Role)) {
+	if max(p.Replicas, 1) > len(b.Nodes.With(e.Offering.Role)) || e.Offering.Script != "" && e.Offering.Image == "" {
 		return false
 	}
 	behind, needs := b.engineOf(e.Offering.Backend)

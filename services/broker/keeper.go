@@ -137,7 +137,7 @@ func (k *Keeper) bring(ctx context.Context, row cf.DataServer, runs bool) error 
 		return err
 	}
 	job := jobs.DataServer{
-		GUID: row.GUID, Role: row.Role, Node: row.Node, UID: e.Offering.UID, Program: engine.Run(e.Offering.Name),
+		GUID: row.GUID, Role: row.Role, Node: row.Node, UID: e.Offering.UID, Program: e.Offering.Command(),
 		Image: k.imageFor(row), Ports: row.Ports(), MemoryMB: process.Limits.MemoryMB,
 	}
 	if e.Offering.Backend != "" {

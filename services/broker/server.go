@@ -146,7 +146,7 @@ func (b *Broker) process(e Engine, row cf.DataServer) (engine.Process, error) {
 	return engine.Process{
 		Data: dataservice.DataMount, Port: row.Port, AdminPort: row.AdminPort, AdminPassword: s.password(administrator),
 		Cert: string(s.Certificate), Key: string(s.Key), CA: b.Authorities(), Limits: e.limits(row),
-		Group: b.member(row, s),
+		Group: b.member(row, s), Script: e.Offering.Script,
 	}, err
 }
 

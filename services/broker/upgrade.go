@@ -14,10 +14,18 @@ import (
 	"github.com/stackato/stackato/services/engine"
 )
 
+// wantedImage is the image that the settings name for a server. If an operator's own is not named any more, the server keeps it.
+func (b *Broker) wantedImage(row cf.DataServer) string {
+	if e, _ := b.engineOf(row.Service); e.Offering.Script != "" {
+		return cmp.Or(e.Offering.Image, row.Image)
+	}
+	return b.Image()
+}
+
 // imageFor is what a server runs in: the image of the settings, unless the server did not start in that one with
 // the data that it has.
 func (b *Broker) imageFor(row cf.DataServer) string {
-	if image := b.Image(); image != row.RefusedImage || row.Image == "" {
+	if image := b.wantedImage(row); image != row.RefusedImage || row.Image == "" {
 		return image
 	}
 	return row.Image
@@ -114,7 +122,7 @@ func (b *Broker) Troubles(v *state.View, most int) []string {
 	for _, s := range v.DataServers() {
 		n, _ := b.Nodes.Find(s.Node)
 		what := fmt.Sprintf("%s on %s: ", s.Service, n.Name)
-		if s.RefusedImage != "" && !s.Leaving && s.RefusedImage == b.Image() {
+		if s.RefusedImage != "" && !s.Leaving && s.RefusedImage == b.wantedImage(s) {
 			out = append(out, what+fmt.Sprintf("it does not start in the image %s, and runs on in %s", s.RefusedImage, s.Image))
 		}
 		if why, found := b.troubles.Load(s.GUID); found {

@@ -74,6 +74,9 @@ type Offering struct {
 	// Backend names the offering of which each server needs an instance for itself,
 	// with a binding, before it starts; "" for none. See Process.Backend.
 	Backend string
+	// Script is set for servers that run in an Image of the operator's, which has none of our programs: a
+	// shell script that starts one. Nothing is offered while Image is empty.
+	Image, Script string
 	// Files says that there is no server: an instance is a directory on its node.
 	Files bool
 	// Port says that there is no server: an instance is a port of the routers.

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Process is the environment of a server's container. The container runs [Run]
+// Process is the environment of a server's container. The container runs [Offering.Command]
 // with a read-only root, no capabilities, the offering's UID, and a tmpfs on /tmp.
 // SIGTERM ends it in under 20 seconds.
 type Process struct {
@@ -23,6 +23,8 @@ type Process struct {
 	Limits        Limits
 	// Backend is the URI of the binding that an offering with Backend needs.
 	Backend string
+	// Script is that of the offering.
+	Script string
 	// Group is set for one of several servers that have the same data.
 	Group *Group
 }
@@ -52,8 +54,13 @@ func Restarts(variable string) bool {
 	return !strings.HasPrefix(variable, peers) && !strings.HasPrefix(variable, hasData)
 }
 
-// Run is the program that starts a server of an offering in the foreground.
-func Run(offering string) string { return "/usr/lib/stackato/services/" + offering + "/run" }
+// Command is the line of shell that starts a server in the foreground.
+func (o Offering) Command() string {
+	if o.Script != "" {
+		return `/bin/sh -c "$SERVICE_SCRIPT"`
+	}
+	return "/usr/lib/stackato/services/" + o.Name + "/run"
+}
 
 // Env returns the environment as NAME=value, always in the same order. It holds secrets.
 func (p Process) Env() []string {
@@ -72,6 +79,9 @@ func (p Process) Env() []string {
 	add("SERVICE_CONNECTIONS", p.Limits.Connections)
 	if p.Backend != "" {
 		env = append(env, "SERVICE_BACKEND="+p.Backend)
+	}
+	if p.Script != "" {
+		env = append(env, "SERVICE_SCRIPT="+p.Script)
 	}
 	if g := p.Group; g != nil {
 		env = append(env, "SERVICE_GROUP="+g.ID, "SERVICE_MEMBER="+g.Member, "SERVICE_ADDRESS="+g.Address, "SERVICE_CONSUL_TOKEN="+g.Token,

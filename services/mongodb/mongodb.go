@@ -1,6 +1,6 @@
 // Package mongodb offers FerretDB, which understands a subset of MongoDB and keeps
 // its data in PostgreSQL: a server for each instance, as its users may read every
-// database, and a user for each binding.
+// database, and a user for each binding. [Mongod] offers MongoDB itself.
 package mongodb
 
 import (
@@ -48,10 +48,15 @@ const (
 	setup = "stackato"
 )
 
-// run connects as the administrator for the time of f.
-func run(ctx context.Context, s engine.Server, f func(*mongo.Client) error) error {
+// administrator is the user who manages a server, and the database in which it logs in.
+type administrator struct{ user, database string }
+
+var ferret = administrator{"stackato", setup}
+
+// run connects for the time of f.
+func (a administrator) run(ctx context.Context, s engine.Server, f func(*mongo.Client) error) error {
 	c, err := mongo.Connect(options.Client().SetHosts([]string{net.JoinHostPort(s.Host, strconv.Itoa(s.Port))}).SetTLSConfig(s.Config()).
-		SetAuth(options.Credential{Username: "stackato", Password: s.AdminPassword, AuthSource: setup}).SetDirect(true).SetMaxPoolSize(1))
+		SetAuth(options.Credential{Username: a.user, Password: s.AdminPassword, AuthSource: a.database}).SetDirect(true).SetMaxPoolSize(1))
 	if err != nil {
 		return fmt.Errorf("mongodb: %w", err)
 	}
@@ -68,7 +73,7 @@ func (Engine) Check(ctx context.Context, s engine.Server) error {
 			return err
 		}
 	}
-	return run(ctx, s, func(c *mongo.Client) error {
+	return ferret.run(ctx, s, func(c *mongo.Client) error {
 		_, err := c.ListDatabaseNames(ctx, bson.D{})
 		return err
 	})
@@ -82,12 +87,16 @@ func (Engine) Deprovision(context.Context, engine.Server, engine.Instance) error
 
 // Bind makes a user, who may read and write all databases of the instance.
 func (Engine) Bind(ctx context.Context, s engine.Server, i engine.Instance, b engine.Binding) (engine.Credentials, error) {
-	err := run(ctx, s, func(c *mongo.Client) error {
+	return ferret.bind(ctx, s, i, b, bson.A{})
+}
+
+func (a administrator) bind(ctx context.Context, s engine.Server, i engine.Instance, b engine.Binding, roles bson.A) (engine.Credentials, error) {
+	err := a.run(ctx, s, func(c *mongo.Client) error {
 		err := drop(ctx, c, b)
 		if err != nil {
 			return err
 		}
-		return c.Database(admin).RunCommand(ctx, bson.D{{Key: "createUser", Value: b.User()}, {Key: "pwd", Value: b.Password}, {Key: "roles", Value: bson.A{}}}).Err()
+		return c.Database(admin).RunCommand(ctx, bson.D{{Key: "createUser", Value: b.User()}, {Key: "pwd", Value: b.Password}, {Key: "roles", Value: roles}}).Err()
 	})
 	return engine.Credentials{
 		Scheme: "mongodb", Host: cmp.Or(s.Name, s.Host), Port: s.Port, Name: i.Name(), User: b.User(), Password: b.Password, Query: "authSource=" + admin + "&tls=true",
@@ -96,22 +105,35 @@ func (Engine) Bind(ctx context.Context, s engine.Server, i engine.Instance, b en
 
 // Unbind deletes the user. Connections that are open stay so until they end by themselves: FerretDB cannot end them.
 func (Engine) Unbind(ctx context.Context, s engine.Server, _ engine.Instance, b engine.Binding) error {
-	return run(ctx, s, func(c *mongo.Client) error { return drop(ctx, c, b) })
+	return ferret.run(ctx, s, func(c *mongo.Client) error { return drop(ctx, c, b) })
 }
 
 func drop(ctx context.Context, c *mongo.Client, b engine.Binding) error {
 	const notFound = 11
-	err := c.Database(admin).RunCommand(ctx, bson.D{{Key: "dropUser", Value: b.User()}}).Err()
-	if e, ok := errors.AsType[mongo.CommandError](err); ok && e.Code == notFound {
+	return ignore(notFound, c.Database(admin).RunCommand(ctx, bson.D{{Key: "dropUser", Value: b.User()}}).Err())
+}
+
+// ignore turns the error with a code of MongoDB into nil.
+func ignore(code int32, err error) error {
+	if e, ok := errors.AsType[mongo.CommandError](err); ok && e.Code == code {
 		return nil
 	}
 	return err
 }
 
+// databases lists all but some.
+func databases(ctx context.Context, c *mongo.Client, but ...string) ([]string, error) {
+	return c.ListDatabaseNames(ctx, bson.M{"name": bson.M{"$nin": but}})
+}
+
 // Clear deletes all databases but those with the users.
 func (Engine) Clear(ctx context.Context, s engine.Server) error {
-	return run(ctx, s, func(c *mongo.Client) error {
-		names, err := c.ListDatabaseNames(ctx, bson.D{{Key: "name", Value: bson.D{{Key: "$nin", Value: bson.A{admin, setup}}}}})
+	return ferret.dropAll(ctx, s)
+}
+
+func (a administrator) dropAll(ctx context.Context, s engine.Server) error {
+	return a.run(ctx, s, func(c *mongo.Client) error {
+		names, err := databases(ctx, c, admin, "config", a.database)
 		for _, name := range names {
 			err = errors.Join(err, c.Database(name).Drop(ctx))
 		}
@@ -121,7 +143,7 @@ func (Engine) Clear(ctx context.Context, s engine.Server) error {
 
 // Enforce measures the databases. What refuses to grow is the database behind them.
 func (Engine) Enforce(ctx context.Context, s engine.Server, i engine.Instance) (u engine.Usage, err error) {
-	err = run(ctx, s, func(c *mongo.Client) error {
+	err = ferret.run(ctx, s, func(c *mongo.Client) error {
 		all, err := c.ListDatabases(ctx, bson.D{})
 		u.Bytes = all.TotalSize
 		return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"os"
 	"testing"
 	"time"
 
@@ -98,6 +99,7 @@ func start(t *testing.T) (backed, string) {
 }
 
 func TestMongoDB(t *testing.T) {
+	t.Parallel()
 	b, uri := start(t)
 	enginetest.Run(t, enginetest.Case{
 		Engine: b, Open: open, Backend: uri, Lingers: true,
@@ -108,4 +110,16 @@ func TestMongoDB(t *testing.T) {
 func TestReplicated(t *testing.T) {
 	b, uri := start(t)
 	enginetest.RunGroup(t, enginetest.Case{Engine: b.Engine, Open: open, Backend: uri})
+}
+
+func TestMongod(t *testing.T) {
+	dir := os.Getenv("STACKATO_TEST_MONGODB")
+	if dir == "" {
+		t.Skip("needs MongoDB: run make test-services where there is micromamba")
+	}
+	t.Parallel()
+	enginetest.Run(t, enginetest.Case{
+		Engine: Mongod{}, Open: open, Size: 8, WrongPassword: "auth", Full: "not authorized",
+		Volumes: []string{dir + ":/usr/local:ro", t.TempDir() + ":/usr/lib/stackato"}, // an image with mongod and nothing of ours
+	})
 }

@@ -45,6 +45,8 @@ type Case struct {
 	Loses bool
 	// Backend is the URI of Process.Backend.
 	Backend string
+	// Volumes are those of [Server].
+	Volumes []string
 	// Bucket says that copies are tried in S3, too: one engine is enough, all have the same programs.
 	Bucket bool
 }
@@ -79,7 +81,7 @@ func Run(t *testing.T, c Case) {
 		limits = o.Server
 	}
 	p := &promises{Case: c, one: engine.Instance{ID: guid1, Plan: plan}, two: engine.Instance{ID: guid2, Plan: plan}, app: engine.Binding{ID: binding1, Password: "first1234567890ab"}}
-	p.server = Start(t, c.Engine, limits, c.Backend)
+	p.server = Start(t, c.Engine, limits, c.Backend, c.Volumes...)
 
 	t.Run("every step can be repeated", p.repeat)
 	if t.Failed() {

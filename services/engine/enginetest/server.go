@@ -47,11 +47,12 @@ type Server struct {
 
 // Start starts a server and waits until it answers. Without STACKATO_TEST_SERVICES, the name of the image, the test is
 // skipped.
-func Start(t *testing.T, e engine.Engine, limits engine.Limits, backend string) *Server {
+func Start(t *testing.T, e engine.Engine, limits engine.Limits, backend string, volumes ...string) *Server {
 	t.Helper()
 	s := newServer(t, e)
 	o := e.Describe()
-	s.Process = engine.Process{Data: "/data", Port: freePort(t), AdminPassword: "adminadmin1234567", Limits: limits, Backend: backend}
+	s.Process = engine.Process{Data: "/data", Port: freePort(t), AdminPassword: "adminadmin1234567", Limits: limits, Backend: backend, Script: o.Script}
+	s.Volumes = volumes
 	s.Server = engine.Server{Host: "127.0.0.1", Port: s.Process.Port, AdminPassword: s.Process.AdminPassword}
 	if o.Admin {
 		s.Process.AdminPort = freePort(t)
@@ -131,7 +132,7 @@ func (s *Server) create() {
 	if m := s.Process.Limits.MemoryMB; m > 0 {
 		args = append(args, "--memory", strconv.Itoa(m)+"m")
 	}
-	out, err := run(s.t, s.Process.Env(), args, engine.Run(o.Name))
+	out, err := run(s.t, s.Process.Env(), args, o.Command())
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -166,7 +167,7 @@ func run(t *testing.T, env, args []string, program string) (string, error) {
 		name, _, _ := strings.Cut(v, "=")
 		args = append(args, "--env", name) // the value stands in docker's own environment
 	}
-	cmd := exec.CommandContext(t.Context(), "docker", append(args, os.Getenv("STACKATO_TEST_SERVICES"), program)...)
+	cmd := exec.CommandContext(t.Context(), "docker", append(args, os.Getenv("STACKATO_TEST_SERVICES"), "/bin/sh", "-c", "exec "+program)...)
 	cmd.Env = append(os.Environ(), env...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
