@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"encoding/json"
 
 	"code.cloudfoundry.org/brokerapi/v13/domain"
 	"code.cloudfoundry.org/brokerapi/v13/domain/apiresponses"
@@ -12,6 +13,20 @@ import (
 
 // Bind implements domain.ServiceBroker.
 func (b *Broker) Bind(ctx context.Context, id, binding string, d domain.BindDetails, _ bool) (domain.Binding, error) {
+	var parameters map[string]any
+	if _ = json.Unmarshal(d.RawParameters, &parameters); len(parameters) > 0 { // none at all is no JSON
+		return domain.Binding{}, refused(engine.Refuse("bindings of this service take no parameters: each may read and write all of it"))
+	}
+	row, known := b.State.Local().ServiceBinding(binding)
+	if known && (row.ServiceInstanceGUID != id || row.AppGUID != d.AppGUID) {
+		return domain.Binding{}, apiresponses.ErrBindingAlreadyExists
+	}
+	made, err := b.bind(ctx, id, binding, d)
+	made.AlreadyExists = row.Credentials != nil
+	return made, err
+}
+
+func (b *Broker) bind(ctx context.Context, id, binding string, d domain.BindDetails) (domain.Binding, error) {
 	if r, _ := b.State.Local().Route(id); r.OfService {
 		return ports{b.Config}.bind(r, d.AppGUID)
 	}
@@ -33,13 +48,21 @@ func (b *Broker) Bind(ctx context.Context, id, binding string, d domain.BindDeta
 
 // Unbind implements domain.ServiceBroker.
 func (b *Broker) Unbind(ctx context.Context, id, binding string, d domain.UnbindDetails, _ bool) (domain.UnbindSpec, error) {
+	err := b.unbind(ctx, id, binding, d) // also for an unknown one: its user may be left over
+	if _, known := b.State.Local().ServiceBinding(binding); err == nil && !known {
+		err = apiresponses.ErrBindingDoesNotExist
+	}
+	return domain.UnbindSpec{}, err
+}
+
+func (b *Broker) unbind(ctx context.Context, id, binding string, d domain.UnbindDetails) error {
 	if r, _ := b.State.Local().Route(id); r.OfService {
-		return domain.UnbindSpec{}, nil // routers follow the bindings
+		return nil // routers follow the bindings
 	}
 	e, found := b.engine(d.ServiceID)
 	row, placed := b.State.Local().DataServerOf(id)
 	if !found || !placed {
-		return domain.UnbindSpec{}, apiresponses.ErrBindingDoesNotExist
+		return apiresponses.ErrBindingDoesNotExist
 	}
 	within := callWithin
 	op, _ := b.State.Local().ServiceOperation(id)
@@ -49,12 +72,12 @@ func (b *Broker) Unbind(ctx context.Context, id, binding string, d domain.Unbind
 	}
 	server, _, err := b.await(ctx, e, row, within)
 	if err != nil && deleted {
-		return domain.UnbindSpec{}, nil // the instance goes with all that is bound to it
+		return nil // the instance goes with all that is bound to it
 	}
 	if err != nil {
-		return domain.UnbindSpec{}, err
+		return err
 	}
-	return domain.UnbindSpec{}, e.Unbind(ctx, server, engine.Instance{ID: id, Plan: e.plan(d.PlanID)}, engine.Binding{ID: binding})
+	return e.Unbind(ctx, server, engine.Instance{ID: id, Plan: e.plan(d.PlanID)}, engine.Binding{ID: binding})
 }
 
 // GetBinding implements domain.ServiceBroker; the catalog says that it cannot be.

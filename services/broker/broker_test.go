@@ -360,7 +360,10 @@ func (c *cloud) broker(engines ...engine.Engine) *Broker {
 // lead does the work of a Primary until the test ends or it is killed; then the
 // next one goes on.
 func (c *cloud) lead() {
-	b := c.broker(played{c, offering(false)}, played{c, offering(true)}, played{c, backed()}, filesystem.Engine{}, harbor.Engine{})
+	c.leadWith(c.broker(played{c, offering(false)}, played{c, offering(true)}, played{c, backed()}, filesystem.Engine{}, harbor.Engine{}))
+}
+
+func (c *cloud) leadWith(b *Broker) {
 	worker := osb.New(osb.Config{
 		State: c.store, Sealer: open{}, Client: osb.NewClient(nil, b.Transport()), NewID: uuid.NewString,
 		Now: func() time.Time { return time.Now().UTC() }, Logger: quiet, Pace: func(int) time.Duration { return time.Millisecond },

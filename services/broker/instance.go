@@ -35,11 +35,27 @@ func refused(err error) error {
 }
 
 // Provision implements domain.ServiceBroker.
-func (b *Broker) Provision(ctx context.Context, id string, d domain.ProvisionDetails, _ bool) (domain.ProvisionedServiceSpec, error) {
+func (b *Broker) Provision(ctx context.Context, id string, d domain.ProvisionDetails, async bool) (domain.ProvisionedServiceSpec, error) {
 	e, found := b.engine(d.ServiceID)
 	if !found {
 		return domain.ProvisionedServiceSpec{}, refused(engine.Refuse("this service is not offered any more"))
 	}
+	if !async && !e.Offering.Port {
+		return domain.ProvisionedServiceSpec{}, apiresponses.ErrAsyncRequired
+	}
+	v := b.State.Local()
+	if _, known := v.ServiceInstance(id); known && b.planOf(v, e, id).ID != d.PlanID {
+		return domain.ProvisionedServiceSpec{}, apiresponses.ErrInstanceAlreadyExists
+	}
+	_, placed := v.DataServerOf(id)
+	_, routed := v.Route(id)
+	spec, err := b.create(ctx, id, e, d) // also if it exists: a former Primary may have done only a part
+	spec.AlreadyExists = (placed || routed) && !spec.IsAsync
+	return spec, err
+}
+
+// create places an instance and provisions it, on another node if the first has no room.
+func (b *Broker) create(ctx context.Context, id string, e Engine, d domain.ProvisionDetails) (domain.ProvisionedServiceSpec, error) {
 	t, err := b.cloned(id, e, d)
 	if err != nil {
 		return domain.ProvisionedServiceSpec{}, refused(err)
@@ -111,7 +127,7 @@ func (b *Broker) LastOperation(ctx context.Context, id string, d domain.PollDeta
 }
 
 // Update implements domain.ServiceBroker: another plan, a backup, or the data of one.
-func (b *Broker) Update(ctx context.Context, id string, d domain.UpdateDetails, _ bool) (domain.UpdateServiceSpec, error) {
+func (b *Broker) Update(ctx context.Context, id string, d domain.UpdateDetails, async bool) (domain.UpdateServiceSpec, error) {
 	e, found := b.engine(d.ServiceID)
 	if !found {
 		return domain.UpdateServiceSpec{}, nil
@@ -119,6 +135,9 @@ func (b *Broker) Update(ctx context.Context, id string, d domain.UpdateDetails, 
 	t, err := b.changed(id, e, d)
 	if err != nil {
 		return domain.UpdateServiceSpec{}, refused(err)
+	}
+	if t.ID != "" && !async {
+		return domain.UpdateServiceSpec{}, apiresponses.ErrAsyncRequired
 	}
 	done := domain.UpdateServiceSpec{IsAsync: t.ID != "", OperationData: t.token()}
 	if d.PlanID == "" || d.PlanID == d.PreviousValues.PlanID || e.Offering.Port {

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -226,7 +227,7 @@ func (b *Broker) GetInstance(_ context.Context, id string, _ domain.FetchInstanc
 	v := b.State.Local()
 	i, found := v.ServiceInstance(id)
 	if !found {
-		return domain.GetInstanceDetailsSpec{}, apiresponses.ErrInstanceDoesNotExist
+		return domain.GetInstanceDetailsSpec{}, apiresponses.NewFailureResponse(errors.New("instance does not exist"), http.StatusNotFound, "fetch")
 	}
 	p, _ := v.ServicePlan(i.PlanGUID)
 	o, _ := v.ServiceOffering(p.OfferingGUID)
