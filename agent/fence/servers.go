@@ -13,6 +13,7 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/events"
 	"github.com/docker/docker/api/types/filters"
 
 	"github.com/stackato/stackato/agent/fence/volume"
@@ -49,6 +50,27 @@ func (s Servers) list(ctx context.Context, all bool) ([]container.Summary, error
 	return slices.DeleteFunc(list, func(c container.Summary) bool {
 		return !slices.ContainsFunc(c.Mounts, func(m container.MountPoint) bool { return strings.HasPrefix(m.Source, s.Dir+"/") })
 	}), nil
+}
+
+// Exits calls exited with the role and ID of each server whose container exits, until ctx is done or Docker breaks off.
+func (s Servers) Exits(ctx context.Context, exited func(role, id string)) error {
+	messages, errs := s.Engine.client.Events(ctx, events.ListOptions{Filters: filters.NewArgs(
+		filters.Arg("type", "container"), filters.Arg("event", "die"), filters.Arg("label", labelKind+"="+instance.KindServer),
+	)})
+	for {
+		select {
+		case m := <-messages:
+			exited(m.Actor.Attributes[labelType], m.Actor.Attributes[labelProcess])
+		case err := <-errs:
+			return err
+		}
+	}
+}
+
+// Dead reports whether Docker confirms that no container of a server runs.
+func (s Servers) Dead(ctx context.Context, id string) bool {
+	list, err := s.list(ctx, false)
+	return err == nil && !slices.ContainsFunc(list, func(c container.Summary) bool { return c.Labels[labelProcess] == id })
 }
 
 // End ends and removes them. Nomad's client must have ended.

@@ -38,7 +38,7 @@ func TestReplicas(t *testing.T) {
 		}
 		return append([]string{"controller", "router"}, replicated...)
 	}}, image)
-	ctx := bounded(t, time.Duration(8+3*kills)*time.Minute)
+	ctx := bounded(t, time.Duration(14+3*kills)*time.Minute)
 	u := c.newUser(t)
 	u.run("push", "writer", "-b", "binary_buildpack", "-c", "./server", "-m", "64M", "-k", "64M", "-p", counter(t), "--no-start")
 	for _, service := range replicated {
@@ -85,7 +85,7 @@ func TestReplicas(t *testing.T) {
 			return err
 		}},
 	} {
-		pauses := map[string][]time.Duration{}
+		pauses, moved := map[string][]time.Duration{}, 0
 		for range lost.times {
 			leader := c.leader(ctx, t)
 			began := time.Now()
@@ -107,10 +107,16 @@ func TestReplicas(t *testing.T) {
 			if t.Failed() {
 				return
 			}
+			if c.leader(ctx, t) != leader {
+				moved++
+			}
 			if !leader.On() {
 				must(t, leader.Start(ctx))
 			}
 			must(t, c.WaitFor(ctx, "three servers to have the data", func() error { return c.whole(ctx) }))
+		}
+		if moved == 0 { // a server that is restarted leads again, unless the agent has ended its session
+			t.Errorf("no other server ever took over after the loss of the %s", lost.what)
 		}
 		for _, service := range replicated {
 			slices.Sort(pauses[service])
