@@ -1,10 +1,13 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -24,11 +27,11 @@ func newDataCloud(t *testing.T, o cluster.Options, image string) *cloud {
 	return c
 }
 
-// counter builds the app of testdata/counter: here, because scripts have no module cache.
+// counter builds samples/counter: here, because scripts have no module cache.
 func counter(t *testing.T) (dir string) {
 	t.Helper()
 	dir = t.TempDir()
-	build := exec.Command("go", "build", "-trimpath", "-o", dir+"/server", "./testdata/counter")
+	build := exec.Command("go", "build", "-C", "../../samples/counter", "-trimpath", "-buildvcs=false", "-o", dir+"/server")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build the app: %v\n%s", err, out)
@@ -43,10 +46,12 @@ func TestDataServices(t *testing.T) {
 		t.Skip("needs the image of data services: run make test-services")
 	}
 	c := newDataCloud(t, cluster.Options{}, image)
-	ctx := bounded(t, 15*time.Minute)
+	ctx := bounded(t, 25*time.Minute)
 	app := counter(t)
+	_, err := c.Node(0).Exec(ctx, "docker", "tag", image, "stackato/services:next")
+	must(t, err)
 	if !t.Run("script", func(t *testing.T) {
-		c.run(t, testscript.Params{Dir: "testdata/services"}, "APP="+app, "IMAGE="+image, "NODE="+c.Node(0).Address)
+		c.run(t, testscript.Params{Dir: "testdata/services"}, "PATH="+filepath.Join(c.root, "bin")+":"+os.Getenv("PATH"), "APP="+app, "NODE="+c.Node(0).Address)
 	}) {
 		return // its services are still there
 	}
@@ -61,4 +66,20 @@ func TestDataServices(t *testing.T) {
 	if _, err := os.Stat(c.Node(0).HostPath(moved)); err != nil {
 		t.Errorf("no data were ever there: %v", err)
 	}
+}
+
+// cmdServers is servers IMAGE COUNT.
+func (c *cloud) cmdServers(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 2 {
+		ts.Fatalf("usage: servers IMAGE COUNT")
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	ts.Check(c.WaitFor(ctx, "servers in "+args[0], func() error {
+		out, err := c.Node(0).Exec(ctx, "docker", "ps", "--filter", "label=stackato.kind=server", "--format", "{{.Image}}")
+		if err == nil && strconv.Itoa(strings.Count(out, args[0])) != args[1] {
+			err = fmt.Errorf("they run in:\n%s", out)
+		}
+		return err
+	}))
 }

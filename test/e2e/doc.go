@@ -40,6 +40,7 @@
 //	download [-H HEADER] URL SHA-256|FILE
 //	                                  what comes is what is wanted
 //	memory start, memory stop MIB     the agent did not grow by more in between
+//	servers IMAGE COUNT               waits until so many data servers run in an image
 //	spread APP-GUID COUNT             the app's instances are on so many nodes
 //
 // What is no story of a person's stands in Go: [TestThreeNodes] and

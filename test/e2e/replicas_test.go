@@ -170,7 +170,7 @@ func (c *cloud) withoutConsul(ctx context.Context, t *testing.T, writers map[str
 type writer struct {
 	*cloud
 	service string
-	options string // of the app, see testdata/counter
+	options string // of the app, see samples/counter
 	last    int
 }
 

@@ -76,6 +76,7 @@ func (c *cloud) commands() map[string]func(*testscript.TestScript, bool, []strin
 		"http2":       c.cmdHTTP2,
 		"node":        c.cmdNode,
 		"routers":     c.cmdRouters,
+		"servers":     c.cmdServers,
 		"spread":      c.cmdSpread,
 		"crash":       c.cmdCrash,
 		"kato":        c.cmdKato,
@@ -189,7 +190,16 @@ func (c *cloud) cmdAwait(ts *testscript.TestScript, neg bool, args []string) {
 	if args[0] == "get" {
 		url, status, pattern, err := wanted(args[1:])
 		ts.Check(err)
-		ts.Check(c.WaitFor(ctx, url, func() error { return c.wants(ctx, url, status, pattern) }))
+		ts.Check(c.WaitFor(ctx, url, func() error {
+			a, err := c.get(ctx, url, false)
+			if err == nil {
+				err = a.like(status, pattern)
+			}
+			if err == nil {
+				fmt.Fprint(ts.Stdout(), a.text)
+			}
+			return err
+		}))
 		return
 	}
 	pattern, err := regexp.Compile("(?m)" + args[0])

@@ -3,14 +3,17 @@ package main
 import (
 	"context"
 	"database/sql"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"os"
+	"path"
 	"sync"
 	"time"
 
+	memcached "github.com/couchbase/gomemcached/client"
 	_ "github.com/go-sql-driver/mysql"
 	"github.com/jackc/pgx/v5"
 	amqp "github.com/rabbitmq/amqp091-go"
@@ -32,7 +35,7 @@ type numbers struct {
 
 var stores = map[string]*numbers{
 	"postgresql": {open: openPostgreSQL}, "mysql": {open: openMySQL}, "redis": {open: openRedis}, "rabbit": {open: openRabbit},
-	"mongodb": {open: openMongoDB},
+	"mongodb": {open: openMongoDB}, "memcached": {open: openMemcached},
 }
 
 // write answers /write/SERVICE?n=NUMBER; with &new= it connects anew.
@@ -115,11 +118,15 @@ func openRedis(context.Context) (func(context.Context, string) (int64, error), f
 }
 
 func openMongoDB(context.Context) (func(context.Context, string) (int64, error), func(), error) {
-	c, err := mongo.Connect(options.Client().ApplyURI(os.Getenv("MONGODB_URL")).SetRetryWrites(false))
+	u, err := url.Parse(os.Getenv("MONGODB_URL"))
 	if err != nil {
 		return nil, nil, err
 	}
-	numbers := c.Database("numbers").Collection("numbers")
+	c, err := mongo.Connect(options.Client().ApplyURI(u.String()).SetRetryWrites(false))
+	if err != nil {
+		return nil, nil, err
+	}
+	numbers := c.Database(path.Base(u.Path)).Collection("numbers")
 	return func(ctx context.Context, number string) (int64, error) {
 		_, err := numbers.ReplaceOne(ctx, bson.D{{Key: "_id", Value: number}}, bson.D{}, options.Replace().SetUpsert(true))
 		if err != nil {
@@ -158,4 +165,28 @@ func openRabbit(ctx context.Context) (func(context.Context, string) (int64, erro
 		q, err := ch.QueueDeclarePassive("numbers", true, false, false, false, amqp.Table{"x-queue-type": "quorum"})
 		return int64(q.Messages), err
 	}, end, nil
+}
+
+// openMemcached counts calls. The count begins anew when the server restarts.
+func openMemcached(context.Context) (func(context.Context, string) (int64, error), func(), error) {
+	var services struct {
+		Memcached [1]struct {
+			Credentials struct{ User, Password string }
+		}
+	}
+	if err := json.Unmarshal([]byte(os.Getenv("VCAP_SERVICES")), &services); err != nil {
+		return nil, nil, err
+	}
+	c, err := memcached.Connect("tcp", os.Getenv("MEMCACHE_URL"))
+	if err != nil {
+		return nil, nil, err
+	}
+	login := services.Memcached[0].Credentials
+	if _, err := c.AuthPlain(login.User, login.Password); err != nil {
+		return nil, nil, errors.Join(err, c.Close())
+	}
+	return func(context.Context, string) (int64, error) {
+		n, err := c.Incr(0, "numbers", 1, 1, 0)
+		return int64(n), err
+	}, func() { _ = c.Close() }, nil
 }

@@ -29,7 +29,7 @@ func main() {
 		})
 	}
 	answer("/postgresql", func(r *http.Request) (n any, err error) {
-		c, err := pgx.Connect(r.Context(), os.Getenv("DATABASE_URL"))
+		c, err := pgx.Connect(r.Context(), os.Getenv("POSTGRESQL_URL"))
 		if err != nil {
 			return nil, err
 		}
