@@ -1,0 +1,203 @@
+package services
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stackato/stackato/test/bench/micro"
+)
+
+const rounds = 5 // medians are reported
+
+// BenchmarkEngines compares an instance of the plan large with a server of the same image that is started by hand. Both
+// use TLS and are called at the address of their container, in turns.
+func BenchmarkEngines(b *testing.B) {
+	for _, e := range engines {
+		b.Run(e.name, func(b *testing.B) {
+			cloud := micro.Open(b)
+			cf := cloud.CF()
+			for b.Loop() {
+				began := time.Now()
+				cf.Run("create-service", e.name, "large", "db", "--wait")
+				cf.Run("create-service-key", "db", "bench")
+				own := reach(b, "", containerOf(b, e.name), key(b, cloud))
+				own.ready(e, began)
+				began = time.Now()
+				hand := reach(b, "hand-", startByHand(b, cloud.Setting("services/image"), e.start), e.name+"://bench:secret@host:11999/bench")
+				hand.ready(e, began)
+				compare(e, own, hand)
+
+				began = time.Now()
+				megabytes := number(b, `(\d+)`, hand.shell(e.dump+" >dump && sync dump && wc -c <dump")) / 1e6
+				b.ReportMetric(megabytes, "dump-MB")
+				b.ReportMetric(megabytes/time.Since(began).Seconds(), "hand-backup-MB/s")
+				b.ReportMetric(megabytes/cf.Run("update-service", "db", "-c", `{"backup": true}`, "--wait").Seconds(), "backup-MB/s")
+				cf.Run("update-service", "db", "-c", `{"backup": true}`, "--wait") // waits for the test restore that follows a first backup
+				restored := cf.Run("create-service", e.name, "large", "copy", "-c", `{"clone": "db", "restore": "latest"}`, "--wait")
+				b.ReportMetric(megabytes/restored.Seconds(), "restore-MB/s")
+				if began = time.Now(); e.restore != "" {
+					hand.shell(e.restore + " <dump")
+					b.ReportMetric(megabytes/time.Since(began).Seconds(), "hand-restore-MB/s")
+				}
+				b.ReportMetric(0, "ns/op")
+			}
+		})
+	}
+}
+
+// BenchmarkOthers takes the time until the other services can be used, and the memory of their idle servers.
+func BenchmarkOthers(b *testing.B) {
+	cf := micro.Open(b).CF()
+	for b.Loop() {
+		for _, service := range []string{"rabbit", "memcached", "mongodb", "filesystem", "harbor"} {
+			took := cf.Run("create-service", service, "free", service, "--wait") + cf.Run("create-service-key", service, "bench")
+			b.ReportMetric(took.Seconds(), service+"-s")
+		}
+		for _, service := range []string{"rabbit", "memcached", "mongodb"} {
+			b.ReportMetric(memory(b, containerOf(b, service)), service+"-MiB")
+		}
+		b.ReportMetric(0, "ns/op")
+	}
+}
+
+// server is one side of a comparison.
+type server struct {
+	b              *testing.B
+	prefix         string // of its metrics
+	container, dir string
+	env            []string
+}
+
+func reach(b *testing.B, prefix, container, uri string) server {
+	u, err := url.Parse(uri)
+	must(b, err)
+	host := strings.TrimSpace(docker(b, "inspect", "--format", "{{.NetworkSettings.IPAddress}}", container))
+	u.Host, u.RawQuery = net.JoinHostPort(host, u.Port()), "sslmode=require"
+	password, _ := u.User.Password()
+	return server{b, prefix, container, b.TempDir(), append(os.Environ(), "CONTAINER="+container, "URI="+u.String(), "HOST="+host, "PORT="+u.Port(),
+		"LOGIN="+u.User.Username(), "PASSWORD="+password, "NAME="+strings.TrimPrefix(u.Path, "/"))}
+}
+
+func (s server) shell(line string) string {
+	s.b.Helper()
+	ctx, cancel := context.WithTimeout(s.b.Context(), 5*time.Minute)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "sh", "-c", line)
+	var stderr strings.Builder
+	cmd.Dir, cmd.Env, cmd.Stderr = s.dir, s.env, &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		s.b.Fatalf("%s: %v\n%s%.2000s", line, err, out, &stderr)
+	}
+	return string(out)
+}
+
+// ready waits for the first query, measures the idle server, and fills it.
+func (s server) ready(e engine, began time.Time) {
+	s.shell("for i in $(seq 600); do " + e.query + " && exit; sleep 0.1; done; exit 1")
+	s.b.ReportMetric(time.Since(began).Seconds(), s.prefix+"first-query-s")
+	s.b.ReportMetric(memory(s.b, s.container), s.prefix+"idle-MiB")
+	s.shell(e.fill + " && sync")
+}
+
+func compare(e engine, both ...server) {
+	results := make([][]float64, len(both))
+	for range rounds {
+		for i, s := range both {
+			results[i] = append(results[i], number(s.b, e.result, s.shell(e.load)))
+		}
+	}
+	for i, s := range both {
+		s.b.Logf("%sper-second: %.0f", s.prefix, results[i])
+		s.b.ReportMetric(median(results[i]), s.prefix+"per-second")
+	}
+}
+
+func number(b *testing.B, pattern, text string) float64 {
+	b.Helper()
+	found := regexp.MustCompile(pattern).FindStringSubmatch(text)
+	if found == nil {
+		b.Fatalf("no %s in:\n%s", pattern, text)
+	}
+	n, err := strconv.ParseFloat(found[1], 64)
+	must(b, err)
+	return n
+}
+
+func memory(b *testing.B, container string) float64 {
+	return number(b, `^([0-9.]+)MiB`, docker(b, "stats", "--no-stream", "--format", "{{.MemUsage}}", container))
+}
+
+// containerOf returns the newest server of a service.
+func containerOf(b *testing.B, service string) string {
+	return strings.TrimSpace(docker(b, "ps", "--quiet", "--latest", "--filter", "label=stackato.kind=server", "--filter", "label=stackato.type="+service))
+}
+
+// startByHand runs a script in the image, in a folder on disk that has a certificate, until the benchmark ends.
+func startByHand(b *testing.B, image, script string) (container string) {
+	const certificate = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=bench -keyout key -out cert\n"
+	name := fmt.Sprintf("bench-%d", time.Now().UnixNano())
+	docker(b, "run", "--detach", "--name", name, "--memory", "512m", "--user", "2101", "--volume", "/tmp", "--workdir", "/tmp", image, "sh", "-ec", certificate+script)
+	b.Cleanup(func() {
+		if out, err := exec.Command("docker", "rm", "--force", "--volumes", name).CombinedOutput(); err != nil {
+			b.Errorf("%v: %s", err, out)
+		}
+	})
+	return name
+}
+
+// key returns the URI of the newest service key.
+func key(b *testing.B, cloud *micro.Cloud) string {
+	b.Helper()
+	var list struct {
+		Resources []struct {
+			GUID string `json:"guid"`
+		} `json:"resources"`
+	}
+	var details struct {
+		Credentials struct {
+			URI string `json:"uri"`
+		} `json:"credentials"`
+	}
+	const path = "/v3/service_credential_bindings"
+	_, err := cloud.Do(b.Context(), http.MethodGet, path+"?type=key&names=bench&order_by=-created_at", nil, &list)
+	must(b, err)
+	if len(list.Resources) == 0 {
+		b.Fatal("there is no key")
+	}
+	_, err = cloud.Do(b.Context(), http.MethodGet, path+"/"+list.Resources[0].GUID+"/details", nil, &details)
+	must(b, err)
+	return details.Credentials.URI
+}
+
+func docker(b *testing.B, args ...string) string {
+	b.Helper()
+	out, err := exec.CommandContext(b.Context(), "docker", args...).CombinedOutput()
+	if err != nil {
+		b.Fatalf("docker %s: %v\n%s", strings.Join(args[:2], " "), err, out)
+	}
+	return string(out)
+}
+
+func median(list []float64) float64 {
+	slices.Sort(list)
+	return list[len(list)/2]
+}
+
+func must(b *testing.B, err error) {
+	b.Helper()
+	if err != nil {
+		b.Fatal(err)
+	}
+}
