@@ -67,10 +67,13 @@ func (s Servers) Exits(ctx context.Context, exited func(role, id string)) error 
 	}
 }
 
-// Dead reports whether Docker confirms that no container of a server runs.
-func (s Servers) Dead(ctx context.Context, id string) bool {
+// Running returns the IDs of the servers whose containers run, and of the service instances that are backed up or restored.
+func (s Servers) Running(ctx context.Context) (ids []string, err error) {
 	list, err := s.list(ctx, false)
-	return err == nil && !slices.ContainsFunc(list, func(c container.Summary) bool { return c.Labels[labelProcess] == id })
+	for _, c := range list {
+		ids = append(ids, c.Labels[labelProcess])
+	}
+	return ids, err
 }
 
 // End ends and removes them. Nomad's client must have ended.

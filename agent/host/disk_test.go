@@ -70,3 +70,12 @@ func TestLimitsOnBtrfs(t *testing.T) {
 	must(d.Remove(ctx, dataservice.Removal{ID: fresh.ID, Role: fresh.Role}))
 	says("1 of 1 servers")
 }
+
+// TestRelocateLeavesOtherDisks: what is mounted below the data, such as a network file system, is not moved.
+func TestRelocateLeavesOtherDisks(t *testing.T) {
+	_, err := Servers(filepath.Dir(btrfsDisk(t))).Relocate(filepath.Join(os.TempDir(), t.Name()))
+	os.Remove(filepath.Join(os.TempDir(), t.Name()))
+	if !strings.Contains(fmt.Sprint(err), "another file system is mounted") {
+		t.Errorf("%v, want a refusal", err)
+	}
+}

@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/stackato/stackato/agent/fence"
@@ -23,8 +24,12 @@ func releaseDeadLeaders(ctx context.Context, cfg Config) error {
 		}
 		ctx, cancel := context.WithTimeout(ctx, releaseWithin)
 		defer cancel()
+		dead := func() bool {
+			running, err := servers.Running(ctx)
+			return err == nil && !slices.Contains(running, id)
+		}
 		client := consul.NewClient(cfg.Consul, env("SERVICE_CONSUL_TOKEN"))
-		if err := client.ReleaseLeader(ctx, env("SERVICE_GROUP"), env("SERVICE_MEMBER"), func() bool { return servers.Dead(ctx, id) }); err != nil {
+		if err := client.ReleaseLeader(ctx, env("SERVICE_GROUP"), env("SERVICE_MEMBER"), dead); err != nil {
 			cfg.Logger.Warn("a server of PostgreSQL has exited; if it led, fail-over takes longer", "server", id, "err", err)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -90,6 +91,8 @@ type Part struct {
 	// DockerSocket is where the engine answers, Dir that of fence.
 	DockerSocket, Dir string
 	Servers           Servers
+	// Moving is held while the data of Servers are relocated.
+	Moving sync.Mutex
 
 	cleared bool // belongs to Apply
 }

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/stackato/stackato/agent/fence"
 	"github.com/stackato/stackato/wire/rpcerr"
 )
 
@@ -42,6 +44,10 @@ func (d Servers) Relocate(to string) (*Relocation, error) {
 	}
 	if strings.HasPrefix(from+"/", to+"/") || strings.HasPrefix(to+"/", from+"/") {
 		return nil, rpcerr.New(rpcerr.Precondition, "the data are in %s already", from)
+	}
+	if mounts, _ := os.ReadFile("/proc/self/mounts"); strings.Contains(string(mounts), " "+from+"/") {
+		return nil, rpcerr.New(rpcerr.Precondition, "another file system is mounted below %s, and its files would be deleted", from).
+			WithHint("unmount it (findmnt shows it), run this again, and mount it at the same path afterwards")
 	}
 	there, err := contents(to)
 	if err != nil {
@@ -110,6 +116,21 @@ func (d Servers) attached() error {
 		}
 	}
 	return nil
+}
+
+// Unused is nil when no container uses the data. Stopping a role only asks the Primary to end its servers.
+func (p *Part) Unused(ctx context.Context) error {
+	if len(p.Servers.List("*")) == 0 {
+		return nil // this node may have no Docker
+	}
+	engine := fence.NewEngine(p.DockerSocket)
+	defer engine.Close()
+	running, err := fence.Servers{Engine: engine, Dir: string(p.Servers)}.Running(ctx)
+	if len(running) > 0 {
+		return rpcerr.New(rpcerr.Precondition, "%d servers or backups still run, so nothing was moved", len(running)).
+			WithHint("docker ps --filter label=stackato.kind=server shows them; try again when backups are over")
+	}
+	return cmp.Or(err, p.Servers.attached())
 }
 
 // Copy copies the data, whose servers must have ended, and has the copy take their place.

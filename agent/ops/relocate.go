@@ -11,7 +11,7 @@ import (
 	"github.com/stackato/stackato/wire/rpcerr"
 )
 
-// answerWithin is how long servers may take until they answer with their data at another place.
+// answerWithin is how long servers may take to stop, and to answer with their data at another place.
 const answerWithin = 5 * time.Minute
 
 // Relocate implements local.Backend. The former data are deleted when all servers answer with the copy.
@@ -23,6 +23,10 @@ func (b roles) Relocate(ctx context.Context, req local.RelocateRequest, p local.
 	if req.What != "services" {
 		return rpcerr.New(rpcerr.NotFound, "%.40q cannot be moved", req.What).WithHint("kato relocate services PATH")
 	}
+	if !r.Host.Moving.TryLock() {
+		return rpcerr.New(rpcerr.Conflict, "the data of services are being moved already")
+	}
+	defer r.Host.Moving.Unlock()
 	move, err := r.Host.Servers.Relocate(req.Path)
 	if err != nil {
 		return err
@@ -40,6 +44,10 @@ func (b roles) Relocate(ctx context.Context, req local.RelocateRequest, p local.
 	err = control(ctx, local.ControlStop)
 	step := local.Steps(p)
 	if err == nil {
+		step("wait for the servers to stop")
+		err = awaitServers(ctx, r.Host.Unused)
+	}
+	if err == nil {
 		step(fmt.Sprintf("copy %d MB to %s", move.Bytes>>20, req.Path))
 		err = move.Copy(ctx)
 	}
@@ -52,7 +60,7 @@ func (b roles) Relocate(ctx context.Context, req local.RelocateRequest, p local.
 		return err
 	}
 	step("wait for the servers")
-	if err := b.answer(ctx, r, services); err != nil {
+	if err := awaitServers(ctx, func(ctx context.Context) error { return answering(ctx, r, services) }); err != nil {
 		return rpcerr.New(rpcerr.Unavailable, "the data are in %s now, but %w", req.Path, err).
 			WithHint("%s", "see kato inspect services; the former data are still there, beside the directory of services or where it led to")
 	}
@@ -64,17 +72,22 @@ func (b roles) Relocate(ctx context.Context, req local.RelocateRequest, p local.
 	return nil
 }
 
-// answer waits until all servers of roles answer on this node.
-func (b roles) answer(ctx context.Context, r *Node, roles node.RoleSet) error {
+// answering is nil if all servers of roles answer on this node.
+func answering(ctx context.Context, r *Node, roles node.RoleSet) error {
+	for server, err := range r.Host.Servers.Ask(ctx, r.Peers.Assignment().Self.Address, roles.Strings()...) {
+		if err != nil {
+			return fmt.Errorf("%s does not answer: %w", server, err)
+		}
+	}
+	return nil
+}
+
+// awaitServers repeats a check until it is nil, and returns its last error if it never is.
+func awaitServers(ctx context.Context, check func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	for {
-		var last error
-		for server, err := range r.Host.Servers.Ask(ctx, r.Peers.Assignment().Self.Address, roles.Strings()...) {
-			if err != nil {
-				last = fmt.Errorf("%s does not answer: %w", server, err)
-			}
-		}
+		last := check(ctx)
 		if last == nil {
 			return nil
 		}
