@@ -10,7 +10,6 @@ import (
 	"path/filepath"
 	"sync"
 	"syscall"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -84,10 +83,7 @@ func run(ctx context.Context, cfg agent.Config, micro bool) error {
 		}
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	a := agent.New(cfg, product{}, log, func() {
-		notify("READY=1")
-		time.AfterFunc(startOver, releaseProgram)
-	})
+	a := agent.New(cfg, product{}, log, func() { notify("READY=1") })
 	var beside sync.WaitGroup
 	own := newOwnLog(filepath.Join(cfg.DataDir, "logs"), log)
 	beside.Go(func() { own.run(ctx) })

@@ -36,6 +36,7 @@ func BenchmarkIdle(b *testing.B) {
 		}
 		b.ReportMetric(total, "micro-total-MiB")
 		b.ReportMetric(baseLater["stackato-agent"].rssMiB, "base-agent-MiB")
+		b.ReportMetric(baseLater["stackato-agent"].privateMiB, "base-agent-private-MiB")
 		b.ReportMetric(percent(base["stackato-agent"], baseLater["stackato-agent"], rest), "base-agent-cpu%")
 	}
 }

@@ -3,10 +3,10 @@ package cluster
 import (
 	"fmt"
 	"os"
-	"strconv"
-	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	nodes "github.com/stackato/stackato/test/cluster"
 )
@@ -14,11 +14,10 @@ import (
 // cost is what a program uses: resident memory now, CPU time so far.
 type cost struct {
 	rssMiB float64
-	cpu    time.Duration
+	// privateMiB is the part of it that no file backs, and that the kernel therefore cannot reclaim.
+	privateMiB float64
+	cpu        time.Duration
 }
-
-// clockTick is the unit of CPU times in /proc, always 1/100 s on Linux.
-const clockTick = 10 * time.Millisecond
 
 // usage sums up the programs of a node from /proc.
 func usage(b *testing.B, n *nodes.Node) map[string]cost {
@@ -32,6 +31,7 @@ func usage(b *testing.B, n *nodes.Node) map[string]cost {
 			one, err := costOf(pid)
 			must(b, err)
 			sum.rssMiB += one.rssMiB
+			sum.privateMiB += one.privateMiB
 			sum.cpu += one.cpu
 		}
 		if len(pids) > 0 {
@@ -41,21 +41,24 @@ func usage(b *testing.B, n *nodes.Node) map[string]cost {
 	return out
 }
 
-func costOf(pid int) (cost, error) {
-	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return cost{}, err
+func costOf(pid int) (c cost, err error) {
+	var size, resident, shared float64 // pages
+	if err := scan(fmt.Sprintf("/proc/%d/statm", pid), &size, &resident, &shared); err != nil {
+		return c, err
 	}
-	// Fields after the program's name, which may hold spaces: proc(5).
-	stat := string(text)
-	f := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
-	user, err1 := strconv.Atoi(f[11])
-	system, err2 := strconv.Atoi(f[12])
-	pages, err3 := strconv.Atoi(f[21])
-	if err1 != nil || err2 != nil || err3 != nil {
-		return cost{}, fmt.Errorf("/proc/%d/stat is odd", pid)
+	page := float64(os.Getpagesize()) / (1 << 20)
+	// The CPU clock of the process, see clock_getcpuclockid(3). /proc counts in hundredths of a second: too coarse for one that is idle.
+	var used unix.Timespec
+	err = unix.ClockGettime(int32(^pid<<3|2), &used)
+	return cost{resident * page, (resident - shared) * page, time.Duration(used.Nano())}, err
+}
+
+func scan(file string, values ...any) error {
+	text, err := os.ReadFile(file)
+	if err == nil {
+		_, err = fmt.Sscan(string(text), values...)
 	}
-	return cost{float64(pages*os.Getpagesize()) / (1 << 20), time.Duration(user+system) * clockTick}, nil
+	return err
 }
 
 func percent(before, after cost, d time.Duration) float64 {
