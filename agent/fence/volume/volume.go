@@ -34,8 +34,13 @@ func (d Dir) files() string { return filepath.Join(string(d), "files") }
 // commandWithin bounds mkfs and losetup.
 const commandWithin = time.Minute
 
+// creating is held by Create. Two calls for one volume would format the same file, or replace a volume that is in use.
+var creating sync.Mutex
+
 // Create makes the volume in its directory, which exists, for files of a user. For one that is there it only raises the limit.
 func (d Dir) Create(ctx context.Context, sizeMB, uid int) error {
+	creating.Lock()
+	defer creating.Unlock()
 	size := int64(sizeMB) << 20
 	info, err := os.Stat(d.image())
 	if err == nil {

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // container is a process with files of its own.
@@ -45,10 +47,12 @@ func in(t *testing.T, c *exec.Cmd, script string) (string, error) {
 func TestVolume(t *testing.T) {
 	one, two := container(t), container(t)
 	d := Dir(t.TempDir())
-	for range 2 {
-		if err := d.Create(t.Context(), 16, 2000); err != nil {
-			t.Fatal(err)
-		}
+	var calls errgroup.Group
+	for range 4 { // at once, as the broker and its keeper do
+		calls.Go(func() error { return d.Create(t.Context(), 16, 2000) })
+	}
+	if err := calls.Wait(); err != nil {
+		t.Fatal(err)
 	}
 	for _, c := range []*exec.Cmd{one, one, two} {
 		if err := d.Attach(t.Context(), c.Process.Pid, "/mnt/fs/data"); err != nil {
