@@ -24,6 +24,7 @@ aclfile $users
 appendonly yes
 appendfsync everysec
 save ""
+repl-diskless-sync-delay 0
 maxmemory ${SERVICE_SIZE_MB:-$((memory / 2))}mb
 maxmemory-policy noeviction
 maxclients $connections
