@@ -2,13 +2,14 @@ package member
 
 import (
 	"bytes"
-	"fmt"
 	"log"
 	"log/slog"
 	"net/netip"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 )
 
 var noAddr netip.AddrPort
@@ -51,7 +52,9 @@ func TestParseLine(t *testing.T) {
 }
 
 // Whoever sends rubbish cannot fill the disk with log lines.
-func TestLogIsLimited(t *testing.T) {
+func TestLogIsLimited(t *testing.T) { synctest.Test(t, logIsLimited) }
+
+func logIsLimited(t *testing.T) {
 	var out lockedBuffer
 	w := newLogWriter(slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelInfo})))
 	l := log.New(w, "", 0)
@@ -61,16 +64,12 @@ func TestLogIsLimited(t *testing.T) {
 	for i := range 10000 {
 		l.Printf("[ERR] memberlist: Decrypt packet failed: %d", i)
 	}
-	if n := strings.Count(out.String(), "\n"); n < 100 || n > 200 {
+	if n := strings.Count(out.String(), "\n"); n != 100 {
 		t.Errorf("%d lines were written", n)
 	}
-	w.limit.SetBurst(1 << 20)
-	w.limit.SetLimit(1 << 20)
-	dropped := w.dropped.Load()
-	for !strings.Contains(out.String(), "the next") {
-		l.Print("[WARN] memberlist: the next")
-	}
-	if want := fmt.Sprintf("lines_dropped_before=%d", dropped); dropped < 9000 || !strings.Contains(out.String(), "lines_dropped_before=") {
+	time.Sleep(time.Second)
+	l.Print("[WARN] memberlist: the next")
+	if want := "lines_dropped_before=9900"; !strings.Contains(out.String(), want) {
 		t.Errorf("the log does not say %s", want)
 	}
 }
