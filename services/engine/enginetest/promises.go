@@ -218,7 +218,9 @@ func (p *promises) fullDisk(t *testing.T) {
 		acknowledged++
 	}
 	free()
-	p.server.Stop()
+	// As nodes do: a server that the full disk has left hanging is killed. RabbitMQ sometimes is.
+	docker(t, "stop", "--time", "20", p.server.container)
+	p.server.Remove()
 	p.server.Create()
 	c = p.open(t, p.creds)
 	if n := count(t, c); n < before+acknowledged {
