@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/hashicorp/nomad/api"
 
@@ -129,7 +130,9 @@ func (c Servers) Container(ctx context.Context, guid string) (runs bool, ends in
 func (c Servers) Why(ctx context.Context, guid string) string {
 	id := jobs.ServerID(guid)
 	u, err := c.Unplaced(ctx, id)
-	if err == nil && u != nil && u.Full() {
+	// While any server of a node is replaced, its old and new allocation have the same port, and Nomad places
+	// nothing there. That passes when the old one has exited.
+	if err == nil && u != nil && u.Full() && !strings.Contains(u.scarce(), "port collision") {
 		return fmt.Sprintf("No node that has the role for this service has enough room: %s used up. "+
 			"Choose a smaller plan, delete a service or an app, or ask an operator to give the role to another node.", u.scarce())
 	}
