@@ -13,7 +13,6 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
-	"github.com/docker/docker/api/types/events"
 	"github.com/docker/docker/api/types/filters"
 
 	"github.com/stackato/stackato/agent/fence/volume"
@@ -50,21 +49,6 @@ func (s Servers) list(ctx context.Context, all bool) ([]container.Summary, error
 	return slices.DeleteFunc(list, func(c container.Summary) bool {
 		return !slices.ContainsFunc(c.Mounts, func(m container.MountPoint) bool { return strings.HasPrefix(m.Source, s.Dir+"/") })
 	}), nil
-}
-
-// Exits calls exited with the role and ID of each server whose container exits, until ctx is done or Docker breaks off.
-func (s Servers) Exits(ctx context.Context, exited func(role, id string)) error {
-	messages, errs := s.Engine.client.Events(ctx, events.ListOptions{Filters: filters.NewArgs(
-		filters.Arg("type", "container"), filters.Arg("event", "die"), filters.Arg("label", labelKind+"="+instance.KindServer),
-	)})
-	for {
-		select {
-		case m := <-messages:
-			exited(m.Actor.Attributes[labelType], m.Actor.Attributes[labelProcess])
-		case err := <-errs:
-			return err
-		}
-	}
 }
 
 // Running returns the IDs of the servers whose containers run, and of the service instances that are backed up or restored.

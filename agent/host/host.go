@@ -27,9 +27,7 @@ type Config struct {
 	Servers     Servers
 	// DockerSocket is where the engine answers.
 	DockerSocket string
-	// Consul is the address of the node's Consul API.
-	Consul string
-	Logger *slog.Logger
+	Logger       *slog.Logger
 }
 
 // Host is what containers need while a node runs them.
@@ -61,7 +59,6 @@ func (h *Host) Run(ctx context.Context) error {
 	group.Go(func() error { return h.guard.Run(ctx) })
 	group.Go(func() error { return h.names.Run(ctx) })
 	group.Go(func() error { return h.serveServers(ctx) })
-	group.Go(func() error { return releaseDeadLeaders(ctx, h.cfg) })
 	group.Go(func() error {
 		for {
 			_, changed := h.cfg.Peers.Watch()

@@ -85,7 +85,7 @@ func TestReplicas(t *testing.T) {
 			return err
 		}},
 	} {
-		pauses, moved := map[string][]time.Duration{}, 0
+		pauses := map[string][]time.Duration{}
 		for range lost.times {
 			leader := c.leader(ctx, t)
 			began := time.Now()
@@ -107,16 +107,10 @@ func TestReplicas(t *testing.T) {
 			if t.Failed() {
 				return
 			}
-			if c.leader(ctx, t) != leader {
-				moved++
-			}
 			if !leader.On() {
 				must(t, leader.Start(ctx))
 			}
 			must(t, c.WaitFor(ctx, "three servers to have the data", func() error { return c.whole(ctx) }))
-		}
-		if moved == 0 { // a server that is restarted leads again, unless the agent has ended its session
-			t.Errorf("no other server ever took over after the loss of the %s", lost.what)
 		}
 		for _, service := range replicated {
 			slices.Sort(pauses[service])
