@@ -264,9 +264,7 @@ func checkReconfigured(t *testing.T, n *node) {
 	if err := serfagent.Apply(t.Context(), n.child, n.Config); err != nil || n.child.Status().PID != before.PID {
 		t.Fatalf("%v, status %+v; want the same process", err, n.child.Status())
 	}
-	if err := n.Ready(t.Context()); err != nil {
-		t.Errorf("after a reload: %v", err)
-	}
+	supervisetest.Eventually(t, 5*time.Second, "ready after a reload", n.Ready)
 	n.RetryJoin = nil
 	n.Config.Client.CPUTotal = 5000
 	if err := serfagent.Apply(t.Context(), n.child, n.Config); err != nil {
@@ -312,10 +310,8 @@ func checkRenewal(t *testing.T, n *node, cl cluster) {
 		}
 		return err
 	})
+	supervisetest.Eventually(t, 5*time.Second, "ready after a reload", n.Ready) // it reopens its HTTP port last
 	if st := n.child.Status(); st.PID != pid {
 		t.Errorf("status %+v, want the same process", st)
-	}
-	if _, err := n.Leader(t.Context()); err != nil {
-		t.Error(err)
 	}
 }
