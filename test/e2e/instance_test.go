@@ -89,6 +89,11 @@ func startInstance(t *testing.T, userData string, disks ...string) *instance {
 	must(t, m.process.Start())
 	t.Cleanup(func() {
 		if t.Failed() {
+			ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+			defer cancel()
+			if logs, err := m.run(ctx, "journalctl -u stackato-agent -n 60; tail -n 20 /var/lib/stackato/*/*.log || true"); err == nil {
+				t.Log(logs)
+			}
 			said, _ := os.ReadFile(m.console)
 			t.Logf("the machine's console ends with:\n%s", said[max(0, len(said)-4000):])
 		}
