@@ -195,7 +195,15 @@ func TestExpiredCertificateOfRemovedNode(t *testing.T) {
 func TestCertificatesRenewAtAThird(t *testing.T) {
 	t.Parallel()
 	g := newGroup(t, "controller", "controller", "dea")
-	g.wantCertificates() // with the names of the servers
+	eventually(t, "the controllers have certificates of servers", func() error {
+		for _, m := range g.machines[:3] {
+			if !slices.Contains(m.node().Peers.Credentials.Leaf().DNSNames, pki.ConsulServerName) {
+				return fmt.Errorf("%s has not", m.name)
+			}
+		}
+		return nil
+	})
+	g.wantCertificates()
 	old := map[string]time.Time{}
 	for _, m := range g.machines {
 		old[m.name] = m.node().Peers.Credentials.Leaf().NotAfter
@@ -223,6 +231,7 @@ func TestCertificatesRenewAtAThird(t *testing.T) {
 		if end := m.node().Peers.Credentials.Leaf().NotAfter; end.Sub(old[m.name]) < 10*day {
 			t.Errorf("%s did not renew: %s after %s", m.name, end, old[m.name])
 		}
+		m.stop() // it logs after it has begun to use the certificate
 		if !strings.Contains(m.logs.String(), "a third of its lifetime has passed") {
 			t.Errorf("%s: the log does not tell why", m.name)
 		}
