@@ -160,6 +160,7 @@ func (c *copier) due(v *state.View) []work {
 		if b.DeletedAt.IsZero() {
 			add(work{b, false, func(ctx context.Context, b *cf.Backups) error {
 				b.DeletedAt, b.Scratch = c.Now(), ""
+				b.Failed, b.TestFailed = cf.BackupFailure{}, cf.BackupFailure{} // no later attempt would clear them
 				return c.put(ctx, b)
 			}})
 		} else if !now.Before(b.DeletedAt.AddDate(0, 0, p.KeepDays)) && now.After(b.Failed.At.Add(backupRetry)) {

@@ -166,6 +166,20 @@ func TestFailedBackup(t *testing.T) {
 	}
 }
 
+// TestDeletedAfterFailedBackup: neither the files of the attempt nor the warning stay.
+func TestDeletedAfterFailedBackup(t *testing.T) {
+	c := newCloud(t)
+	c.policy, c.ends = BackupPolicy{Copies: 1}, 11
+	c.lead()
+	c.done(c.create("a", "own-free"))
+	if j := c.update("a", `{"backup": true}`); j.State != cf.JobFailed {
+		t.Fatal(j.State)
+	}
+	c.done(c.do(cf.OfInstance, cf.OperationDelete, "a", state.ServiceStart{}))
+	c.await("the row to go", func(v *state.View) bool { return len(v.AllBackups()) == 0 })
+	c.nothingLeft()
+}
+
 // TestPrimaryKilledWhileCloning: the next one goes on, and the copy is whole.
 func TestPrimaryKilledWhileCloning(t *testing.T) {
 	for at, more := 1, true; more; at++ {

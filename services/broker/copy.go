@@ -57,6 +57,7 @@ func (c *copier) backup(ctx context.Context, b *cf.Backups, keep int) error {
 		if b.Password, err = state.SealCredentials(c.Sealer, b.GUID, []byte(newPassword())); err != nil {
 			return err
 		}
+		b.Store, b.Node = next.Store, next.Node // a copy that fails leaves files there, too
 		if err := c.put(ctx, b); err != nil {
 			return err
 		}
@@ -137,7 +138,7 @@ func (c *copier) remove(ctx context.Context, b *cf.Backups) error {
 	var err error
 	if _, found := c.Nodes.Find(b.Node); found {
 		err = c.Nodes.RemoveServer(ctx, b.Node, dataservice.Removal{ID: b.GUID, Role: jobs.BackupsDir})
-	} else if b.Store != "" {
+	} else if b.Store != "" && len(b.Copies) > 0 {
 		e, _ := c.engineOf(b.Service)
 		if nodes := c.Nodes.With(e.Offering.Role); len(nodes) > 0 {
 			err = c.run(ctx, *b, run{program: engine.Forget, e: e, node: nodes[0].ID})
