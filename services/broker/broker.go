@@ -35,7 +35,7 @@ type Nodes interface {
 	Find(id string) (Node, bool)
 	// Has reports whether a node of the cluster has the role, also if it is stopped there.
 	Has(id, role string) bool
-	// Changed returns a channel that is closed when nodes or their roles change.
+	// Changed returns a channel that is closed when nodes, their roles or settings change.
 	Changed() <-chan struct{}
 	// PutServer and RemoveServer change the files of a server on its node.
 	PutServer(ctx context.Context, node string, s dataservice.Server) error

@@ -77,7 +77,7 @@ func (k *Keeper) keep(ctx context.Context, guid string) {
 			k.troubles.Delete(guid)
 			return // a GUID never comes again
 		}
-		runs := k.runs(row)
+		runs, image := k.runs(row), k.wantedImage(row)
 		err := k.bring(ctx, row, runs)
 		if err == nil {
 			pause = keepEvery
@@ -92,7 +92,8 @@ func (k *Keeper) keep(ctx context.Context, guid string) {
 		_ = k.store.Await(wait, func(v *state.View) bool { // its error is that the time is over
 			v.TouchChannel(k.Nodes.Changed()) // each time: a closed one would not wait
 			now, found := v.DataServer(guid)
-			return !found || !now.UpdatedAt.Equal(row.UpdatedAt) || k.runs(row) != runs || err == nil && runs && forgotten(v, row) != ""
+			return !found || !now.UpdatedAt.Equal(row.UpdatedAt) || k.runs(row) != runs || k.wantedImage(row) != image ||
+				err == nil && runs && forgotten(v, row) != ""
 		})
 		cancel()
 		if pause == keepEvery {
