@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"database/sql"
 	"encoding/json"
 	"errors"
@@ -168,7 +169,7 @@ func openRabbit(ctx context.Context) (func(context.Context, string) (int64, erro
 }
 
 // openMemcached counts calls. The count begins anew when the server restarts.
-func openMemcached(context.Context) (func(context.Context, string) (int64, error), func(), error) {
+func openMemcached(ctx context.Context) (func(context.Context, string) (int64, error), func(), error) {
 	var services struct {
 		Memcached [1]struct {
 			Credentials struct{ User, Password string }
@@ -177,9 +178,13 @@ func openMemcached(context.Context) (func(context.Context, string) (int64, error
 	if err := json.Unmarshal([]byte(os.Getenv("VCAP_SERVICES")), &services); err != nil {
 		return nil, nil, err
 	}
-	c, err := memcached.Connect("tcp", os.Getenv("MEMCACHE_URL"))
+	conn, err := new(tls.Dialer).DialContext(ctx, "tcp", os.Getenv("MEMCACHE_URL"))
 	if err != nil {
 		return nil, nil, err
+	}
+	c, err := memcached.Wrap(conn)
+	if err != nil {
+		return nil, nil, errors.Join(err, conn.Close())
 	}
 	login := services.Memcached[0].Credentials
 	if _, err := c.AuthPlain(login.User, login.Password); err != nil {

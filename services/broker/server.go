@@ -146,7 +146,7 @@ func (b *Broker) process(e Engine, row cf.DataServer) (engine.Process, error) {
 	return engine.Process{
 		Data: dataservice.DataMount, Port: row.Port, AdminPort: row.AdminPort, AdminPassword: s.password(administrator),
 		Cert: string(s.Certificate), Key: string(s.Key), CA: b.Authorities(), Limits: e.limits(row),
-		Group: b.member(row, s), Script: e.Offering.Script,
+		Group: b.member(row, s), Script: e.Offering.Script, Unencrypted: e.plan(row.PlanID).Unencrypted,
 	}, err
 }
 
@@ -157,11 +157,12 @@ func (b *Broker) address(row cf.DataServer) (engine.Server, secrets, error) {
 		return engine.Server{}, secrets{}, fmt.Errorf("the node that held the data of this %s is not in the cluster any more", row.Service)
 	}
 	s, err := b.open(row)
+	e, _ := b.engineOf(row.Service)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(b.Authorities()))
 	return engine.Server{
 		Host: n.Address, Name: nameOf(row), Port: row.Port, AdminPort: row.AdminPort, AdminPassword: s.password(administrator),
-		TLS: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
+		TLS: &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}, Unencrypted: e.plan(row.PlanID).Unencrypted,
 	}, s, err
 }
 

@@ -99,6 +99,8 @@ type Plan struct {
 	Replicas int
 	// Units is its price for a month, in whatever operators count. Quotas can forbid plans that have one.
 	Units int
+	// Unencrypted is for clients that have no TLS.
+	Unencrypted bool
 	Limits
 }
 
@@ -121,6 +123,8 @@ type Server struct {
 	AdminPassword string
 	// TLS verifies the server. It is used as it is, but for ServerName: Host by default.
 	TLS *tls.Config
+	// Unencrypted says that Port has no TLS, by the plan.
+	Unencrypted bool
 }
 
 // Config returns the settings of a TLS connection to the server.

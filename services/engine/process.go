@@ -21,6 +21,7 @@ type Process struct {
 	// controllers call the server.
 	Cert, Key, CA string
 	Limits        Limits
+	Unencrypted   bool // see Plan
 	// Backend is the URI of the binding that an offering with Backend needs.
 	Backend string
 	// Script is that of the offering.
@@ -77,6 +78,9 @@ func (p Process) Env() []string {
 	add("SERVICE_MEMORY_MB", p.Limits.MemoryMB)
 	add("SERVICE_SIZE_MB", p.Limits.SizeMB)
 	add("SERVICE_CONNECTIONS", p.Limits.Connections)
+	if p.Unencrypted {
+		env = append(env, "SERVICE_UNENCRYPTED=yes")
+	}
 	if p.Backend != "" {
 		env = append(env, "SERVICE_BACKEND="+p.Backend)
 	}

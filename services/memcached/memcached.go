@@ -26,16 +26,19 @@ func (Engine) Describe() engine.Offering {
 			Limits:      engine.Limits{MemoryMB: size + size/4 + 32, SizeMB: size, Connections: connections},
 		}
 	}
+	plain := plan("unencrypted", 64, 200)
+	plain.Unencrypted = true
+	plain.Description += ", for clients without TLS"
 	return engine.Offering{
 		ID: "stackato-memcached", Name: "memcached", Role: "memcached", Tags: []string{"memcached", "cache"},
-		Description: "memcached 1.6: cache in memory, binary protocol with SASL", UID: 2106, Admin: true,
-		Plans: []engine.Plan{plan("free", 64, 200), plan("large", 512, 1000)},
+		Description: "memcached 1.6: cache in memory, binary protocol with SASL and TLS", UID: 2106, Admin: true,
+		Plans: []engine.Plan{plan("free", 64, 200), plan("large", 512, 1000), plain},
 	}
 }
 
 // Check reports whether the server answers at both ports.
 func (e Engine) Check(ctx context.Context, s engine.Server) error {
-	c, err := dial(ctx, s.Host, s.Port, "stackato", s.AdminPassword)
+	c, err := dial(ctx, s, "stackato", s.AdminPassword)
 	if err != nil {
 		return err
 	}
@@ -55,7 +58,7 @@ func (Engine) Bind(ctx context.Context, s engine.Server, _ engine.Instance, b en
 	}
 	return engine.Credentials{
 		Host: s.Host, Port: s.Port, User: b.User(), Password: b.Password,
-		Extra: map[string]any{"servers": net.JoinHostPort(s.Host, strconv.Itoa(s.Port))},
+		Extra: map[string]any{"servers": net.JoinHostPort(s.Host, strconv.Itoa(s.Port)), "tls": !s.Unencrypted},
 	}, setUser(ctx, s, b.User(), b.Password)
 }
 
@@ -86,7 +89,7 @@ func setUser(ctx context.Context, s engine.Server, user, password string) error 
 
 // Enforce measures the instance. It is never full: the server makes room by forgetting what was not used for long.
 func (Engine) Enforce(ctx context.Context, s engine.Server, _ engine.Instance) (u engine.Usage, err error) {
-	c, err := dial(ctx, s.Host, s.Port, "stackato", s.AdminPassword)
+	c, err := dial(ctx, s, "stackato", s.AdminPassword)
 	if err != nil {
 		return u, err
 	}

@@ -23,7 +23,7 @@ func TestMemcached(t *testing.T) {
 			t.Fatal(err, s.Logs())
 		}
 	}
-	login := func() (conn, error) { return dial(ctx, s.Host, s.Port, app.User(), app.Password) }
+	login := func() (conn, error) { return dial(ctx, s.Server, app.User(), app.Password) }
 	c, err := login()
 	if err != nil {
 		t.Fatal(err)
@@ -38,7 +38,7 @@ func TestMemcached(t *testing.T) {
 	if u, err := e.Enforce(ctx, s.Server, engine.Instance{}); err != nil || u.Bytes < 4<<20 || u.Bytes > 8<<20 {
 		t.Errorf("%+v, %v: want less than 8 MB of 32", u, err)
 	}
-	if _, err := dial(ctx, s.Host, s.Port, "stackato", "wrong"); err == nil || !strings.Contains(err.Error(), "Auth failure") {
+	if _, err := dial(ctx, s.Server, "stackato", "wrong"); err == nil || !strings.Contains(err.Error(), "Auth failure") {
 		t.Errorf("a wrong password: %v", err)
 	}
 
@@ -66,4 +66,16 @@ func TestMemcached(t *testing.T) {
 		s.Kill()
 		s.Create()
 	}
+}
+
+// TestUnencrypted: only a server of that plan answers without TLS.
+func TestUnencrypted(t *testing.T) {
+	s := enginetest.Start(t, Engine{}, engine.Limits{MemoryMB: 64}, "")
+	s.Unencrypted = true
+	if (Engine{}).Check(t.Context(), s.Server) == nil {
+		t.Error("an ordinary server answers without TLS")
+	}
+	s.Stop()
+	s.Process.Unencrypted = true
+	s.Create() // waits for Check
 }

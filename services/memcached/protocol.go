@@ -2,6 +2,7 @@ package memcached
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -9,6 +10,8 @@ import (
 	"net"
 	"strconv"
 	"time"
+
+	"github.com/stackato/stackato/services/engine"
 )
 
 // conn speaks memcached's binary protocol, the only one with SASL.
@@ -22,10 +25,13 @@ const (
 )
 
 // dial connects and logs in.
-func dial(ctx context.Context, host string, port int, user, password string) (c conn, err error) {
-	nc, err := (&net.Dialer{}).DialContext(ctx, "tcp", net.JoinHostPort(host, strconv.Itoa(port)))
+func dial(ctx context.Context, s engine.Server, user, password string) (c conn, err error) {
+	nc, err := (&net.Dialer{}).DialContext(ctx, "tcp", net.JoinHostPort(s.Host, strconv.Itoa(s.Port)))
 	if err != nil {
 		return c, fmt.Errorf("memcached: %w", err)
+	}
+	if !s.Unencrypted {
+		nc = tls.Client(nc, s.Config())
 	}
 	c = conn{nc}
 	end, ok := ctx.Deadline()
