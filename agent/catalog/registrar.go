@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"reflect"
 	"sync"
 	"time"
 
@@ -52,8 +53,12 @@ func New(address string, token func() string, log *slog.Logger) (*Registrar, err
 func (r *Registrar) Set(list []Service) {
 	want, refused := byID(list)
 	r.mu.Lock()
+	same := r.told && refused == nil && reflect.DeepEqual(want, r.want)
 	r.told, r.want, r.refused = true, want, refused
 	r.mu.Unlock()
+	if same {
+		return
+	}
 	select {
 	case r.wake <- struct{}{}:
 	default:

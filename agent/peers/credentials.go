@@ -19,9 +19,10 @@ type Credentials struct {
 	now       func() time.Time
 	key       crypto.Signer
 
-	mu    sync.RWMutex
-	cert  *tls.Certificate
-	roots pki.Bundle
+	mu     sync.RWMutex
+	cert   *tls.Certificate
+	roots  pki.Bundle
+	issuer string // see Issuer; finding it out verifies a signature
 }
 
 // NewCredentials returns those of a node with the given key, without a certificate yet.
@@ -54,7 +55,7 @@ func (c *Credentials) Set(certPEM, authorities []byte) error {
 	cert.Leaf = leaf
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.cert, c.roots = cert, roots
+	c.cert, c.roots, c.issuer = cert, roots, pki.Digest(issuer)
 	return nil
 }
 
@@ -96,10 +97,7 @@ func (c *Credentials) Leaf() *x509.Certificate { return c.Certificate().Leaf }
 func (c *Credentials) Issuer() string {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
-	if ca, ok := c.roots.IssuerOf(c.cert.Leaf); ok {
-		return pki.Digest(ca)
-	}
-	return ""
+	return c.issuer
 }
 
 // Roots implements rpc.Credentials.
