@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+	"sync"
 
 	"github.com/stackato/stackato/wire/rpcerr"
 )
@@ -23,9 +24,9 @@ type BlobStore struct {
 const onDisks = "disks"
 
 var (
-	bucketName = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`)
+	bucketName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$`) })
 	blobPrefix = regexp.MustCompile(`^([A-Za-z0-9_.-]+(/[A-Za-z0-9_.-]+)*)?$`)
-	regionName = regexp.MustCompile(`^[a-z0-9-]{1,40}$`)
+	regionName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z0-9-]{1,40}$`) })
 )
 
 const maxBlobStores = 4
@@ -63,7 +64,7 @@ func parseBlobStore(place string) (BlobStore, error) {
 	q.Del("endpoint")
 	problem := ""
 	switch {
-	case !bucketName.MatchString(s.Bucket):
+	case !bucketName().MatchString(s.Bucket):
 		problem = "the bucket's name is none"
 	case !blobPrefix.MatchString(s.Prefix):
 		problem = "the prefix has other characters than letters, digits, _, ., - and /"
@@ -71,7 +72,7 @@ func parseBlobStore(place string) (BlobStore, error) {
 		problem = "only region and endpoint may follow the question mark"
 	case s.Region == "" && s.Endpoint == "":
 		problem = "the region is missing"
-	case s.Region != "" && !regionName.MatchString(s.Region):
+	case s.Region != "" && !regionName().MatchString(s.Region):
 		problem = "the region's name is none"
 	case s.Endpoint != "" && !isServer(s.Endpoint):
 		problem = "the endpoint is no address such as https://HOST:PORT"

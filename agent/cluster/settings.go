@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/stackato/stackato/agent/consensus"
@@ -20,7 +21,9 @@ const (
 	maxSettings     = 4096
 )
 
-var settingKey = regexp.MustCompile(`^[a-z0-9][a-z0-9_.-]{0,63}(/[a-z0-9][a-z0-9_.-]{0,63}){1,7}$`)
+var settingKey = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[a-z0-9][a-z0-9_.-]{0,63}(/[a-z0-9][a-z0-9_.-]{0,63}){1,7}$`)
+})
 
 // KnownSetting describes a setting that the code reads.
 type KnownSetting struct {
@@ -198,7 +201,7 @@ func JSONType(v json.RawMessage) string {
 func applySettingPut(tx *consensus.Tx, in settingInput) (Setting, error) {
 	old, exists := consensus.Get[Setting](tx, settingsTable, "id", in.Key)
 	switch {
-	case !settingKey.MatchString(in.Key):
+	case !settingKey().MatchString(in.Key):
 		return old, rpcerr.New(rpcerr.Invalid, "setting key %.80q: use parts of a-z, 0-9, '_', '.' and '-' joined by '/', at least two", in.Key)
 	case len(in.Value) > maxSettingValue:
 		return old, rpcerr.New(rpcerr.Exhausted, "the value has %d bytes, at most %d are kept", len(in.Value), maxSettingValue)

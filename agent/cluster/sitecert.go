@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/stackato/stackato/agent/consensus"
@@ -54,8 +55,10 @@ var (
 	cmdSiteCertPut = &consensus.Command[siteCertInput, SiteCertificate]{Type: "cluster.site_cert_put", Version: 1}
 	cmdSiteCertDel = &consensus.Command[string, struct{}]{Type: "cluster.site_cert_del", Version: 1}
 
-	siteCertName = regexp.MustCompile(`^[a-z0-9][a-z0-9_.-]{0,62}$`)
-	siteHost     = regexp.MustCompile(`^(\*\.)?([a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?\.)+[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	siteCertName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z0-9][a-z0-9_.-]{0,62}$`) })
+	siteHost     = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^(\*\.)?([a-z0-9_]([a-z0-9_-]{0,61}[a-z0-9_])?\.)+[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	})
 )
 
 func registerSiteCerts(r *consensus.Registry) {
@@ -138,7 +141,7 @@ func (c siteCertificates) ListSiteCertificates(ctx context.Context) ([]SiteCerti
 // readSiteCertificate refuses what routers could not show.
 func readSiteCertificate(name string, cert, key []byte, now time.Time) (SiteCertificate, error) {
 	out := SiteCertificate{Name: name, CertPEM: cert, Modified: now}
-	if !siteCertName.MatchString(name) {
+	if !siteCertName().MatchString(name) {
 		return out, rpcerr.New(rpcerr.Invalid, "certificate name %.80q: use a-z, 0-9, '_', '.' and '-', at most 63", name)
 	}
 	if len(cert) > maxSiteCertBytes || len(key) > maxSiteCertBytes {
@@ -231,7 +234,7 @@ func siteHosts(leaf *x509.Certificate) ([]string, error) {
 	var out []string
 	for _, n := range leaf.DNSNames {
 		n = strings.ToLower(strings.TrimSuffix(n, "."))
-		if len(n) > 253 || !siteHost.MatchString(n) {
+		if len(n) > 253 || !siteHost().MatchString(n) {
 			return nil, rpcerr.New(rpcerr.Invalid, "the certificate is for %.80q, which is no host name", n)
 		}
 		out = append(out, n)

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/stackato/stackato/controller/auth"
 	"github.com/stackato/stackato/controller/cf"
@@ -150,7 +151,7 @@ func getDomain(r *request, d cf.Domain) (response, error) {
 	return ok(presentDomain(r, d))
 }
 
-var domainLabel = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+var domainLabel = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`) })
 
 // domainNameProblems follows RFC 1035, with at least two labels.
 func domainNameProblems(name string) problems {
@@ -158,7 +159,7 @@ func domainNameProblems(name string) problems {
 	p.check(len(name) >= 3 && len(name) <= 253, "Name must be between 3 and 253 characters")
 	p.check(strings.Contains(name, "."), "Name must contain at least one \".\"")
 	for _, l := range strings.Split(name, ".") {
-		if !domainLabel.MatchString(l) {
+		if !domainLabel().MatchString(l) {
 			p.check(false, "Name does not comply with RFC 1035 standards: each part has letters, digits and hyphens, up to 63 characters")
 			break
 		}

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/stackato/stackato/controller/cf"
@@ -77,7 +78,7 @@ func (s *Server) getClient(r *http.Request) (any, error) {
 	return presentClient(c), nil
 }
 
-var clientID = regexp.MustCompile(`^[A-Za-z0-9._@-]{1,100}$`)
+var clientID = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9._@-]{1,100}$`) })
 
 // postClient serves POST /oauth/clients.
 func (s *Server) postClient(r *http.Request) (any, error) {
@@ -115,8 +116,8 @@ func checkNewClient(in clientJSON) error {
 	}
 	grants := []string{grantPassword, grantRefresh, grantClient}
 	switch {
-	case !clientID.MatchString(in.ID):
-		return bad("The client_id must match %s", clientID)
+	case !clientID().MatchString(in.ID):
+		return bad("The client_id must match %s", clientID())
 	case in.Secret == "" || len(in.Secret) > maxPassword:
 		return bad("A client_secret of at most %d bytes is needed", maxPassword)
 	case len(in.Grants) == 0:
@@ -136,7 +137,7 @@ func checkNewClient(in clientJSON) error {
 		}
 	}
 	for _, scope := range slices.Concat(in.Scopes, in.Authorities) {
-		if !clientID.MatchString(scope) {
+		if !clientID().MatchString(scope) {
 			return bad("%q is no scope", scope)
 		}
 	}

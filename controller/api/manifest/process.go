@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 )
 
 // processKeys may stand at an app too: they are the web process' then.
@@ -15,7 +16,7 @@ var processKeys = []string{
 	"readiness-health-check-interval",
 }
 
-var processType = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?$`)
+var processType = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9_.-]{0,61}[A-Za-z0-9])?$`) })
 
 // processes reads "processes"; keys at the app itself are those of the web
 // process unless that has its own.
@@ -29,7 +30,7 @@ func (p *parser) processes(f map[string]any) []Process {
 		case !isMap || !isText || typ == "":
 			p.fail("All Processes must specify a type (field processes[%d].type)", i)
 			continue
-		case !processType.MatchString(typ):
+		case !processType().MatchString(typ):
 			p.fail("Process type '%s' must be at most 63 letters, digits, '-', '_' or '.' (field processes[%d].type)", shown(typ), i)
 			continue
 		case seen[typ]:
@@ -222,7 +223,7 @@ func (p *parser) types(f map[string]any) *[]string {
 	out := []string{}
 	for _, v := range p.list(f, "process_types") {
 		typ, isText := v.(string)
-		if !isText || !processType.MatchString(typ) {
+		if !isText || !processType().MatchString(typ) {
 			p.fail("Process types can only contain process types (field process_types)")
 			return nil
 		}
