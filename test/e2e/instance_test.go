@@ -104,14 +104,15 @@ func startInstance(t *testing.T, userData string, disks ...string) *instance {
 
 // processor is the machine's own by KVM, if that stands on real virtualization: what
 // nested machines may have instead boots no firmware. A played one has no AVX, which
-// would be slower than the code that does without.
+// would be slower than the code that does without. It claims to be an Atom: Linux then reads
+// the time from the TSC, five times as fast, and needs no page table isolation.
 func processor() []string {
 	for _, module := range []string{"kvm_intel", "kvm_amd"} {
 		if _, err := os.Stat("/sys/module/" + module); err == nil {
 			return []string{"-accel", "kvm", "-cpu", "host"}
 		}
 	}
-	return []string{"-accel", "tcg,thread=multi", "-cpu", "qemu64"}
+	return []string{"-accel", "tcg,thread=multi", "-cpu", "qemu64,vendor=GenuineIntel,family=6,model=28,stepping=10"}
 }
 
 // metadata is the service of that name, version 2.
