@@ -76,7 +76,10 @@ func (l *life) makeServices() {
 		Service: &desired.Service[*host.Host]{
 			Name: "containers", Logger: log, Wanted: func(d desired.Document) bool { return withPlatform && d.RunsContainers() },
 			Open: func() (*host.Host, error) {
-				return host.New(host.Config{Peers: l.Peers, RouterPorts: []int{cfg.Ports.RouterHTTP, cfg.Ports.RouterHTTPS}, Servers: host.Servers(cfg.ServicesDir), DockerSocket: cfg.DockerSocket, Logger: log}), nil
+				return host.New(host.Config{
+					Peers: l.Peers, RouterPorts: []int{cfg.Ports.RouterHTTP, cfg.Ports.RouterHTTPS}, Servers: host.Servers(cfg.ServicesDir),
+					DockerSocket: cfg.DockerSocket, Consul: children.ConsulHTTP, Logger: log,
+				}), nil
 			},
 		},
 		DockerSocket: cfg.DockerSocket, Dir: cfg.Dir().Fence(), Servers: host.Servers(cfg.ServicesDir),

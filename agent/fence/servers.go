@@ -13,6 +13,7 @@ import (
 
 	"github.com/containerd/errdefs"
 	"github.com/docker/docker/api/types/container"
+	"github.com/docker/docker/api/types/events"
 	"github.com/docker/docker/api/types/filters"
 
 	"github.com/stackato/stackato/agent/fence/volume"
@@ -49,6 +50,40 @@ func (s Servers) list(ctx context.Context, all bool) ([]container.Summary, error
 	return slices.DeleteFunc(list, func(c container.Summary) bool {
 		return !slices.ContainsFunc(c.Mounts, func(m container.MountPoint) bool { return strings.HasPrefix(m.Source, s.Dir+"/") })
 	}), nil
+}
+
+// Exit is the end of a server's container.
+type Exit struct {
+	Role, ID  string // of the server
+	container string
+}
+
+// Watch reports the containers that start and exit, until ctx is done or Docker breaks off.
+func (s Servers) Watch(ctx context.Context, started func(), exited func(Exit)) error {
+	messages, errs := s.Engine.client.Events(ctx, events.ListOptions{Filters: filters.NewArgs(
+		filters.Arg("type", "container"), filters.Arg("label", labelKind+"="+instance.KindServer),
+		filters.Arg("event", "start"), filters.Arg("event", "die"),
+	)})
+	for {
+		select {
+		case m := <-messages:
+			if m.Action == events.ActionStart {
+				started()
+			} else {
+				exited(Exit{m.Actor.Attributes[labelType], m.Actor.Attributes[labelProcess], m.Actor.ID})
+			}
+		case err := <-errs:
+			return err
+		}
+	}
+}
+
+// StillDown reports whether the server surely has no new container. Docker lists the old one as running for a moment after its exit.
+func (s Servers) StillDown(ctx context.Context, e Exit) bool {
+	list, err := s.list(ctx, false)
+	return err == nil && !slices.ContainsFunc(list, func(c container.Summary) bool {
+		return c.Labels[labelProcess] == e.ID && c.ID != e.container
+	})
 }
 
 // Running returns the IDs of the servers whose containers run, and of the service instances that are backed up or restored.

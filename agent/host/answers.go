@@ -111,12 +111,12 @@ func (d Servers) Entries(doc desired.Document, health int) []catalog.Service {
 	return out
 }
 
-// admitEvery is how often it is looked which servers run that use others.
+// admitEvery is the longest pause between two looks at the running servers.
 const admitEvery = 3 * time.Second
 
 // serveServers opens the firewall for servers that use others, and gives programs the
 // directories that they back up, until ctx is done.
-func (h *Host) serveServers(ctx context.Context) error {
+func (h *Host) serveServers(ctx context.Context, started <-chan struct{}) error {
 	engine := fence.NewEngine(h.cfg.DockerSocket)
 	defer engine.Close()
 	var open []fence.Admission
@@ -138,6 +138,7 @@ func (h *Host) serveServers(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
+		case <-started:
 		case <-time.After(admitEvery):
 		}
 	}

@@ -27,7 +27,9 @@ type Config struct {
 	Servers     Servers
 	// DockerSocket is where the engine answers.
 	DockerSocket string
-	Logger       *slog.Logger
+	// Consul is the address of the node's Consul API.
+	Consul string
+	Logger *slog.Logger
 }
 
 // Host is what containers need while a node runs them.
@@ -58,7 +60,9 @@ func (h *Host) Run(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() error { return h.guard.Run(ctx) })
 	group.Go(func() error { return h.names.Run(ctx) })
-	group.Go(func() error { return h.serveServers(ctx) })
+	started := make(chan struct{}, 1)
+	group.Go(func() error { return h.serveServers(ctx, started) })
+	group.Go(func() error { return watchServers(ctx, h.cfg, started) })
 	group.Go(func() error {
 		for {
 			_, changed := h.cfg.Peers.Watch()

@@ -134,6 +134,16 @@ func exports(env []string) string {
 	return out.String()
 }
 
+// variables looks up values without quotes in the environment of a server; "" if there is none.
+func (d Servers) variables(role, id string) func(name string) string {
+	text, _ := os.ReadFile(filepath.Join(string(d), role, id, "config", filepath.Base(dataservice.EnvFile)))
+	return func(name string) string {
+		_, rest, _ := strings.Cut(string(text), "export "+name+"='")
+		value, _, _ := strings.Cut(rest, "'")
+		return value
+	}
+}
+
 // end removes the containers of servers that Nomad has left running; their data stay.
 func (d Servers) end(ctx context.Context, dockerSocket string) error {
 	if _, err := os.Stat(string(d)); err != nil {

@@ -196,3 +196,15 @@ func (c *Client) RevokeGroup(ctx context.Context, group string) error {
 		return err
 	})
 }
+
+// ReleaseLeader ends the session with which a member leads its group, if it does and is dead. dead is asked after the
+// session was read, so a member that has started again meanwhile keeps its own. Needs the group's token.
+func (c *Client) ReleaseLeader(ctx context.Context, group, member string, dead func() bool) error {
+	return c.Call(ctx, "end the session of a dead leader", func(a *api.Client) error {
+		leader, _, err := a.KV().Get(groupPrefix+group+"/leader", nil)
+		if err == nil && leader != nil && string(leader.Value) == member && leader.Session != "" && dead() {
+			_, err = a.Session().Destroy(leader.Session, nil)
+		}
+		return err
+	})
+}
