@@ -24,6 +24,7 @@ import (
 const (
 	keepEvery  = time.Minute
 	retryFirst = time.Second // after an error, then doubled
+	retryMax   = 10 * time.Second
 )
 
 // Keeper brings nodes and Nomad in line with the rows of servers, and holds
@@ -34,7 +35,8 @@ type Keeper struct {
 
 	mu   sync.Mutex
 	kept map[string]bool // servers with a goroutine
-	turn chan struct{}   // of the groups whose servers change
+
+	turns sync.Map // by service, a channel as the lock of its groups: one server changes at a time
 
 	behind singleflight.Group // of [Keeper.backend]
 }
@@ -42,7 +44,7 @@ type Keeper struct {
 // Keep runs a Keeper with the Primary's term until ctx is done.
 func (b *Broker) Keep(ctx context.Context, term uint64) error {
 	b.troubles.Clear() // of a former term
-	k := &Keeper{Broker: b, store: b.State.AsTerm(term), kept: map[string]bool{}, turn: make(chan struct{}, 1)}
+	k := &Keeper{Broker: b, store: b.State.AsTerm(term), kept: map[string]bool{}}
 	ctx, cancel := context.WithCancel(ctx)
 	var servers sync.WaitGroup
 	defer servers.Wait()
@@ -83,10 +85,11 @@ func (k *Keeper) keep(ctx context.Context, guid string) {
 			pause = keepEvery
 			k.troubles.Delete(guid)
 		} else if ctx.Err() == nil {
-			k.Logger.Warn("a server of a data service is not as it should be; it is tried again",
-				"service", row.Service, "server", guid, "node", row.Node, "err", err)
-			pause = min(2*pause, keepEvery/2)
-			k.troubles.Store(guid, err.Error())
+			pause = min(2*pause, retryMax)
+			if was, _ := k.troubles.Swap(guid, err.Error()); was != err.Error() {
+				k.Logger.Warn("a server of a data service is not as it should be; it is tried again",
+					"service", row.Service, "server", guid, "node", row.Node, "err", err)
+			}
 		}
 		wait, cancel := context.WithTimeout(ctx, pause)
 		_ = k.store.Await(wait, func(v *state.View) bool { // its error is that the time is over

@@ -36,9 +36,11 @@ func (b *Broker) imageFor(row cf.DataServer) string {
 func (k *Keeper) start(ctx context.Context, e Engine, row cf.DataServer, job jobs.DataServer) error {
 	waits := job.Image != row.Image
 	if row.Group != "" && row.HasData {
+		stored, _ := k.turns.LoadOrStore(row.Service, make(chan struct{}, 1))
+		turn := stored.(chan struct{})
 		select {
-		case k.turn <- struct{}{}:
-			defer func() { <-k.turn }()
+		case turn <- struct{}{}:
+			defer func() { <-turn }()
 		case <-ctx.Done():
 			return ctx.Err()
 		}
