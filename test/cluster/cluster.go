@@ -60,15 +60,35 @@ func create(ctx context.Context, o Options) (_ *Cluster, err error) {
 		return nil, err
 	}
 	start := time.Now()
-	for range o.Nodes {
-		c.newNode()
-	}
-	err = c.Each(ctx, func(ctx context.Context, n *Node) error { return n.create(ctx) })
-	if err != nil {
+	if err := c.createNodes(ctx); err != nil {
 		return nil, err
 	}
 	o.Logf("%s: %d machines up in %s", c.Name, o.Nodes, time.Since(start).Round(10*time.Millisecond))
 	return c, nil
+}
+
+// createNodes starts all machines at once, or the first one ahead if it has to load images for all.
+func (c *Cluster) createNodes(ctx context.Context) error {
+	if len(c.opts.Images) > 0 {
+		n, err := c.Add(ctx)
+		if err == nil {
+			err = c.WaitFor(ctx, "Docker to start", func() error { _, err := n.Exec(ctx, "docker", "info"); return err })
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for _, image := range c.opts.Images {
+		if err := c.LoadImage(ctx, image); err != nil {
+			return err
+		}
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	for len(c.Nodes()) < c.opts.Nodes {
+		n := c.newNode()
+		g.Go(func() error { return n.create(ctx) })
+	}
+	return g.Wait()
 }
 
 // newNode takes the next number. Its container does not exist yet.

@@ -67,3 +67,9 @@ func (n *Node) loadImage(ctx context.Context, archive string) error {
 	}
 	return nil
 }
+
+// linkImages gives a node that has never run the images of one that has no containers. Layers never change, so hard links do.
+func (n *Node) linkImages(ctx context.Context, from *Node) error {
+	_, err := run(ctx, input{}, "sh", "-ec", `cd "$0/docker"; cp -a image "$1/docker"; cp -al $(ls image) "$1/docker"`, from.volume, n.volume)
+	return err
+}

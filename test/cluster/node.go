@@ -69,6 +69,11 @@ func (n *Node) create(ctx context.Context) error {
 			return err
 		}
 	}
+	if len(o.Images) > 0 && n.index > 0 && n.index < o.Nodes {
+		if err := n.linkImages(ctx, n.cluster.Node(0)); err != nil {
+			return err
+		}
+	}
 	if err := n.SetAgentEnv(o.AgentEnv); err != nil {
 		return err
 	}

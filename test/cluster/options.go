@@ -37,6 +37,9 @@ type Options struct {
 	Roles func(i int) []string
 	// Zone of node i (from 0); nil means none.
 	Zone func(i int) string
+	// Images of this machine that every node has from its start. That is much quicker
+	// than [Cluster.LoadImage] for several nodes.
+	Images []string
 	// NoDocker starts no Docker Engine inside the nodes (saves 0.5 s and
 	// 60 MiB each); nodes without dea and data roles need none.
 	NoDocker bool

@@ -60,7 +60,7 @@ func New(t testing.TB, o Options) *Cluster {
 		t.Logf("removed %d containers, networks and volumes that a killed test run had left", n)
 	}
 	o.run = runID()
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute) // the image may have to be built
+	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute) // images may have to be built and loaded
 	defer cancel()
 	c, err := create(ctx, o)
 	if err != nil {

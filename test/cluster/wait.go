@@ -13,6 +13,11 @@ func (c *Cluster) WaitFor(ctx context.Context, what string, cond func() error) e
 	return poll(ctx, 20*time.Millisecond, what, cond)
 }
 
+// WaitForCostly is WaitFor for a condition whose check would take the processor from what is waited for.
+func (c *Cluster) WaitForCostly(ctx context.Context, what string, cond func() error) error {
+	return poll(ctx, 2*time.Second, what, cond)
+}
+
 func poll(ctx context.Context, pause time.Duration, what string, cond func() error) error {
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
@@ -30,6 +35,6 @@ func poll(ctx context.Context, pause time.Duration, what string, cond func() err
 			return fmt.Errorf("waited %s for %s: %w", time.Since(start).Round(10*time.Millisecond), what, last)
 		case <-time.After(pause):
 		}
-		pause = min(pause*5/4, 200*time.Millisecond)
+		pause = max(pause, min(pause*5/4, 200*time.Millisecond))
 	}
 }

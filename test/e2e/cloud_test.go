@@ -62,6 +62,9 @@ func newBareCloud(t *testing.T, o cluster.Options, stack string) *cloud {
 	lines := strings.Fields(string(out))
 	c.image = lines[len(lines)-1]
 
+	if len(o.Images) > 0 {
+		o.Images = append(o.Images, c.image)
+	}
 	c.Cluster = cluster.New(t, o)
 	ctx := bounded(t, 4*time.Minute)
 	must(t, c.Form(ctx))

@@ -19,9 +19,9 @@ import (
 // newDataCloud makes a cloud whose nodes have the image of data services.
 func newDataCloud(t *testing.T, o cluster.Options, image string) *cloud {
 	t.Helper()
+	o.Images = []string{image}
 	c := newCloud(t, o, "small")
-	ctx := bounded(t, 10*time.Minute)
-	must(t, c.LoadImage(ctx, image))
+	ctx := bounded(t, time.Minute)
 	_, err := c.Node(0).Kato(ctx, "config", "set", "--string", "services/image", image)
 	must(t, err)
 	return c

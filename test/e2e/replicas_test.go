@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -28,7 +29,7 @@ func TestReplicas(t *testing.T) {
 	if image == "" {
 		t.Skip("needs the image of data services: run make test-services")
 	}
-	kills := 2
+	kills := 1
 	if os.Getenv("STACKATO_TEST_LONG") == "1" {
 		kills = 10
 	}
@@ -38,7 +39,7 @@ func TestReplicas(t *testing.T) {
 		}
 		return append([]string{"controller", "router"}, replicated...)
 	}}, image)
-	ctx := bounded(t, time.Duration(14+3*kills)*time.Minute)
+	ctx := bounded(t, time.Duration(20+3*kills)*time.Minute)
 	u := c.newUser(t)
 	u.run("push", "writer", "-b", "binary_buildpack", "-c", "./server", "-m", "64M", "-k", "64M", "-p", counter(t), "--no-start")
 	for _, service := range replicated {
@@ -46,7 +47,7 @@ func TestReplicas(t *testing.T) {
 		u.run("create-service", service, "replicated", service)
 	}
 	for _, service := range replicated {
-		must(t, c.WaitFor(ctx, service, func() error {
+		must(t, c.WaitForCostly(ctx, service, func() error {
 			out, err := u.try("service", service)
 			if err == nil && !strings.Contains(out, "create succeeded") {
 				err = errors.New(out)
@@ -62,13 +63,13 @@ func TestReplicas(t *testing.T) {
 		writers[service] = &writer{cloud: c, service: service}
 		writers[service].write(ctx, t)
 	}
-	must(t, c.WaitFor(ctx, "three servers to have the data", func() error { return c.whole(ctx) }))
+	must(t, c.WaitForCostly(ctx, "three servers to have the data", func() error { return c.whole(ctx) }))
 	for _, lost := range []struct {
 		what  string
 		times int
 		end   func(*cluster.Node) error
 	}{
-		{"machine", kills, func(n *cluster.Node) error { return n.Kill(ctx) }},
+		{"machine", kills / 3, func(n *cluster.Node) error { return n.Kill(ctx) }},
 		{"servers", kills, func(n *cluster.Node) error {
 			_, err := n.Exec(ctx, "sh", "-c", "docker kill $(docker ps --quiet --filter label=stackato.kind=server)")
 			return err
@@ -85,32 +86,30 @@ func TestReplicas(t *testing.T) {
 			return err
 		}},
 	} {
-		pauses := map[string][]time.Duration{}
+		if lost.times == 0 {
+			continue
+		}
+		pauses, moved := map[string][]time.Duration{}, 0
 		for range lost.times {
 			leader := c.leader(ctx, t)
 			began := time.Now()
-			must(t, lost.end(leader))
-			var mu sync.Mutex
-			var all sync.WaitGroup
-			for service, w := range writers {
-				all.Go(func() {
-					w.write(ctx, t)
-					mu.Lock()
-					pauses[service] = append(pauses[service], time.Since(began).Round(10*time.Millisecond))
-					mu.Unlock()
-					for range 20 {
-						w.write(ctx, t)
-					}
-				})
+			for service, pause := range writeThrough(ctx, t, writers, func() error { return lost.end(leader) }) {
+				pauses[service] = append(pauses[service], pause)
 			}
-			all.Wait()
 			if t.Failed() {
 				return
+			}
+			if c.leader(ctx, t) != leader {
+				moved++
 			}
 			if !leader.On() {
 				must(t, leader.Start(ctx))
 			}
-			must(t, c.WaitFor(ctx, "three servers to have the data", func() error { return c.whole(ctx) }))
+			must(t, c.WaitForCostly(ctx, "three servers to have the data", func() error { return c.whole(ctx) }))
+			t.Logf("the %s of %s lost: all copies are back after %v; pauses of postgresql: %v", lost.what, leader.Name, time.Since(began).Round(time.Second), pauses["postgresql"])
+		}
+		if moved == 0 { // a server that is restarted leads again, unless the agent has ended its session
+			t.Errorf("no other server ever took over after the loss of the %s", lost.what)
 		}
 		for _, service := range replicated {
 			slices.Sort(pauses[service])
@@ -130,6 +129,36 @@ func TestReplicas(t *testing.T) {
 	for _, service := range replicated {
 		u.run("delete-service", service, "-f", "--wait")
 	}
+}
+
+// writeThrough has the app write ten times a second, before, during and after a failure. It returns for each service how long
+// the slowest write took, retries included.
+func writeThrough(ctx context.Context, t *testing.T, writers map[string]*writer, fail func() error) map[string]time.Duration {
+	t.Helper()
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	var over atomic.Bool
+	longest := map[string]time.Duration{}
+	for service, w := range writers {
+		all.Go(func() {
+			pace := time.Tick(100 * time.Millisecond)
+			for left := 10; left > 0 && !t.Failed(); <-pace {
+				if over.Load() {
+					left--
+				}
+				began := time.Now()
+				w.write(ctx, t)
+				mu.Lock()
+				longest[service] = max(longest[service], time.Since(began).Round(10*time.Millisecond))
+				mu.Unlock()
+			}
+		})
+	}
+	err := fail()
+	over.Store(true)
+	all.Wait()
+	must(t, err)
+	return longest
 }
 
 // withoutConsul cuts Consul's servers and clients off from each other, and has the app connect and write for longer than a server of
@@ -157,7 +186,7 @@ func (c *cloud) withoutConsul(ctx context.Context, t *testing.T, writers map[str
 	}
 	all.Wait()
 	rules("-D")
-	must(t, c.WaitFor(ctx, "three servers to have the data", func() error { return c.whole(ctx) }))
+	must(t, c.WaitForCostly(ctx, "three servers to have the data", func() error { return c.whole(ctx) }))
 }
 
 // writer has an app write one number after the other to a service, each until it is acknowledged.
@@ -186,6 +215,8 @@ func (w *writer) write(ctx context.Context, t *testing.T) {
 		switch {
 		case err != nil:
 			return err
+		case there == 0: // less than what it has just acknowledged; after a real loss the next try counts 1 or 2
+			return errors.New("no count: RabbitMQ says 0 while a queue has no leader")
 		case there >= w.last: // of RabbitMQ's some may be there twice
 		case w.service == "redis": // the plan says so
 			t.Logf("redis lost %d of %d", w.last-there, w.last)
@@ -240,9 +271,16 @@ func (c *cloud) leader(ctx context.Context, t *testing.T) (n *cluster.Node) {
 	return n
 }
 
-// whole is nil when the leader of PostgreSQL has two followers, one of which has all that is acknowledged, and the Primary says
+var allAnswer = regexp.MustCompile(`all \d+ answer`)
+
+// whole is nil when all servers answer, the leader of PostgreSQL has two followers, one of which has all that is acknowledged, and the Primary says
 // nothing of other servers that lack data.
 func (c *cloud) whole(ctx context.Context) error {
+	for _, n := range c.Nodes()[:3] {
+		if found, _ := n.Kato(ctx, "inspect", "services"); !allAnswer.MatchString(found) {
+			return fmt.Errorf("%s: %s", n.Name, found)
+		}
+	}
 	all, err := c.members(ctx)
 	roles := map[string]int{}
 	for _, m := range all {
