@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -46,10 +47,9 @@ func BenchmarkEngines(b *testing.B) {
 				cf.Run("update-service", "db", "-c", `{"backup": true}`, "--wait") // waits for the test restore that follows a first backup
 				restored := cf.Run("create-service", e.name, "large", "copy", "-c", `{"clone": "db", "restore": "latest"}`, "--wait")
 				b.ReportMetric(megabytes/restored.Seconds(), "restore-MB/s")
-				if began = time.Now(); e.restore != "" {
-					hand.shell(e.restore + " <dump")
-					b.ReportMetric(megabytes/time.Since(began).Seconds(), "hand-restore-MB/s")
-				}
+				began = time.Now()
+				hand.shell(e.restore + " <dump")
+				b.ReportMetric(megabytes/time.Since(began).Seconds(), "hand-restore-MB/s")
 				b.ReportMetric(0, "ns/op")
 			}
 		})
@@ -58,15 +58,35 @@ func BenchmarkEngines(b *testing.B) {
 
 // BenchmarkOthers takes the time until the other services can be used, and the memory of their idle servers.
 func BenchmarkOthers(b *testing.B) {
-	cf := micro.Open(b).CF()
+	cloud := micro.Open(b)
+	cf := cloud.CF()
 	for b.Loop() {
 		for _, service := range []string{"rabbit", "memcached", "mongodb", "filesystem", "harbor"} {
 			took := cf.Run("create-service", service, "free", service, "--wait") + cf.Run("create-service-key", service, "bench")
 			b.ReportMetric(took.Seconds(), service+"-s")
 		}
-		for _, service := range []string{"rabbit", "memcached", "mongodb"} {
+		for service, start := range others {
 			b.ReportMetric(memory(b, containerOf(b, service)), service+"-MiB")
+			began := time.Now()
+			hand := startByHand(b, cloud.Setting("services/image"), start)
+			docker(b, "exec", hand, "timeout", "60", "bash", "-c", "until : </dev/tcp/127.0.0.1/11999; do sleep 0.05; done")
+			b.ReportMetric(time.Since(began).Seconds(), "hand-"+service+"-s")
+			b.ReportMetric(memory(b, hand), "hand-"+service+"-MiB")
 		}
+		b.ReportMetric(0, "ns/op")
+	}
+}
+
+// BenchmarkFailoverByHand takes the pause of writes when the leader of a plain Patroni cluster is killed. TestReplicas in
+// test/e2e logs that of the plan replicated.
+func BenchmarkFailoverByHand(b *testing.B) {
+	image := micro.Open(b).Setting("services/image")
+	root, err := filepath.Abs("../../..")
+	must(b, err)
+	for b.Loop() {
+		out := docker(b, "run", "--rm", "--init", "--user", "2101", "--volume", "/tmp", "--workdir", "/tmp", "--volume", root+"/bin/consul:/consul:ro",
+			"--volume", root+"/test/bench/services/patroni.sh:/patroni.sh:ro", image, "timeout", "180", "/patroni.sh")
+		b.ReportMetric(number(b, `pause (\d+)`, out)/1000, "pause-s")
 		b.ReportMetric(0, "ns/op")
 	}
 }

@@ -46,5 +46,19 @@ var engines = []engine{
 		query: "redis-cli" + redis + " PING", fill: "redis-benchmark" + redis + " -t set -n 300000 -r 100000000 -d 200 -P 50 -q",
 		load: "redis-benchmark" + redis + " -t set -c 8 -n 200000 -q", result: `SET: ([0-9.]+) requests per second`,
 		dump: "redis-cli" + redis + " --rdb -",
+		restore: `docker exec -i $CONTAINER sh -ec 'cat >dump.rdb; redis-server --port 7000 --daemonize yes
+			until redis-cli -p 7000 PING | grep PONG; do sleep 0.05; done'`,
 	},
+}
+
+// others start the servers for which there is no load generator. FerretDB gets a PostgreSQL in the same container.
+var others = map[string]string{
+	"memcached": "exec memcached -p 11999 -Z -o ssl_chain_cert=cert,ssl_key=key",
+	"rabbit": `echo '[rabbitmq_management].' >plugins
+		export HOME=/tmp RABBITMQ_MNESIA_BASE=/tmp/db RABBITMQ_LOG_BASE=/tmp RABBITMQ_ENABLED_PLUGINS_FILE=/tmp/plugins RABBITMQ_NODE_PORT=11999
+		exec /usr/lib/rabbitmq/bin/rabbitmq-server`,
+	"mongodb": `PATH=$PATH:/usr/lib/postgresql/15/bin
+		initdb -D db -U bench
+		pg_ctl -D db -o '-k /tmp' start
+		exec ferretdb --postgresql-url=postgres://bench@localhost/postgres --telemetry=disable --listen-addr=:11999`,
 }
