@@ -11,8 +11,8 @@ type engine struct {
 const (
 	mysql = " --ssl -h $HOST -P $PORT -u $LOGIN -p$PASSWORD $NAME"
 	redis = " --tls --insecure -h $HOST -p $PORT --user $LOGIN -a $PASSWORD"
-	// For TLS sysbench wants three files of these names.
-	sysbenchFiles = "openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=bench -keyout client-key.pem -out client-cert.pem && " +
+	// For TLS sysbench wants three files of these names. The server would refuse the certificate; TLS 1.3 cannot send one of this curve.
+	sysbenchFiles = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:secp256k1 -nodes -subj /CN=bench -keyout client-key.pem -out client-cert.pem && " +
 		"docker exec $CONTAINER sh -c 'cat /tmp/ca.pem || cat /tmp/cert' >cacert.pem && "
 	sysbench = "sysbench oltp_read_write --mysql-host=$HOST --mysql-port=$PORT --mysql-user=$LOGIN --mysql-password=$PASSWORD --mysql-db=$NAME" +
 		" --mysql-ssl=on --table-size=300000"
