@@ -70,10 +70,6 @@ func TestReplicas(t *testing.T) {
 		end   func(*cluster.Node) error
 	}{
 		{"machine", kills / 3, func(n *cluster.Node) error { return n.Kill(ctx) }},
-		{"servers", kills, func(n *cluster.Node) error {
-			_, err := n.Exec(ctx, "sh", "-c", "docker kill $(docker ps --quiet --filter label=stackato.kind=server)")
-			return err
-		}},
 		{"machine with its disk", 1, func(n *cluster.Node) error {
 			data, err := filepath.Glob(n.HostPath("/var/stackato/services") + "/*/*/data")
 			if err != nil || len(data) < len(replicated) {
@@ -83,6 +79,10 @@ func TestReplicas(t *testing.T) {
 			for _, dir := range data {
 				err = errors.Join(err, os.RemoveAll(dir))
 			}
+			return err
+		}},
+		{"servers", kills, func(n *cluster.Node) error {
+			_, err := n.Exec(ctx, "sh", "-c", "docker kill $(docker ps --quiet --filter label=stackato.kind=server)")
 			return err
 		}},
 	} {
@@ -271,6 +271,11 @@ func (c *cloud) leader(ctx context.Context, t *testing.T) (n *cluster.Node) {
 	return n
 }
 
+// galeraState asks every container of MySQL on a node; those that back up have no server.
+const galeraState = `for c in $(docker ps --quiet --filter label=stackato.type=mysql); do
+	docker exec $c mariadb -S /tmp/mysqld.sock -Ne "SHOW STATUS LIKE 'wsrep_local_state_comment'" || true
+done`
+
 var allAnswer = regexp.MustCompile(`all \d+ answer`)
 
 // whole is nil when all servers answer, the leader of PostgreSQL has two followers, one of which has all that is acknowledged, and the Primary says
@@ -279,6 +284,10 @@ func (c *cloud) whole(ctx context.Context) error {
 	for _, n := range c.Nodes()[:3] {
 		if found, _ := n.Kato(ctx, "inspect", "services"); !allAnswer.MatchString(found) {
 			return fmt.Errorf("%s: %s", n.Name, found)
+		}
+		// What the Primary knows may be a minute old.
+		if state, _ := n.Exec(ctx, "sh", "-c", galeraState); !strings.Contains(state, "Synced") {
+			return fmt.Errorf("mysql on %s has not rejoined: %q", n.Name, state)
 		}
 	}
 	all, err := c.members(ctx)
