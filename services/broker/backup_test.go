@@ -297,3 +297,27 @@ func TestBackupOfDirectory(t *testing.T) {
 		c.mu.Unlock()
 	}
 }
+
+// TestBackupsLostWithDisk: a group gets new ones, and an event says so. A single server waits for the disk, as for its data.
+func TestBackupsLostWithDisk(t *testing.T) {
+	for plan, want := range map[string]string{"shared-thrice": cf.JobComplete, "own-free": cf.JobFailed} {
+		instantly(t, plan, func(t *testing.T) {
+			c := newCloud(t)
+			c.nodes, c.policy = nodes(3), BackupPolicy{Copies: 5}
+			c.lead()
+			c.done(c.create("a", plan))
+			c.done(c.update("a", `{"backup": true}`))
+			c.mu.Lock()
+			delete(c.files, "a")
+			c.mu.Unlock()
+			j := c.update("a", `{"backup": true}`)
+			v := c.store.Local()
+			if b, _ := v.Backups("a"); j.State != want || len(b.Copies) != 1 {
+				t.Errorf("%s %v, copies %v", j.State, j.Errors, b.Copies)
+			}
+			if !slices.ContainsFunc(v.AuditEvents(), func(e cf.AuditEvent) bool { return e.Type == "audit.service_instance.backup_failed" }) {
+				t.Error("no event")
+			}
+		})
+	}
+}

@@ -32,6 +32,7 @@ import (
 	"github.com/stackato/stackato/services/filesystem"
 	"github.com/stackato/stackato/services/harbor"
 	"github.com/stackato/stackato/wire/dataservice"
+	"github.com/stackato/stackato/wire/rpcerr"
 )
 
 // cloud plays nodes, Nomad and an engine, and notes what is there.
@@ -192,6 +193,12 @@ func (c *cloud) Changed() <-chan struct{} {
 }
 
 func (c *cloud) PutServer(_ context.Context, _ string, s dataservice.Server) error {
+	c.mu.Lock()
+	_, there := c.files[s.ID]
+	c.mu.Unlock()
+	if s.HasData && !there {
+		return rpcerr.New(rpcerr.Precondition, "the data are not there")
+	}
 	return c.effect(func() { c.files[s.ID] = s })
 }
 

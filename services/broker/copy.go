@@ -15,6 +15,7 @@ import (
 	"github.com/stackato/stackato/jobs"
 	"github.com/stackato/stackato/services/engine"
 	"github.com/stackato/stackato/wire/dataservice"
+	"github.com/stackato/stackato/wire/rpcerr"
 )
 
 // How long a copy may take, and how often it is looked after.
@@ -42,32 +43,24 @@ func (c *copier) backup(ctx context.Context, b *cf.Backups, keep int) error {
 	if err != nil {
 		return err
 	}
-	next := *b
-	if next.Store, _, err = c.BackupStore(b.GUID); err != nil {
-		return fmt.Errorf("the place for backups: %w", err)
-	}
-	next.Node = ""
-	if next.Store == "" {
-		next.Node = row.Node
-	}
-	if next.Store != b.Store || next.Node != b.Node {
-		next.Copies = nil // a new place begins with this copy
-	}
-	if b.Password == nil { // it must not be lost once there is a repository with it
-		if b.Password, err = state.SealCredentials(c.Sealer, b.GUID, []byte(newPassword())); err != nil {
-			return err
-		}
-		b.Store, b.Node = next.Store, next.Node // a copy that fails leaves files there, too
-		if err := c.put(ctx, b); err != nil {
-			return err
-		}
-		next.Password = b.Password
+	next, err := c.destination(ctx, b, row.Node)
+	if err != nil {
+		return err
 	}
 	at := c.Now().Truncate(time.Millisecond)
-	err = c.run(ctx, next, run{
+	r := run{
 		program: engine.Backup, e: e, row: row, server: server, node: row.Node,
 		Copy: engine.Copy{Credentials: server.Admin(engine.Instance{ID: b.GUID}), At: at, Keep: keep},
-	})
+	}
+	err = c.run(ctx, next, r)
+	// A group outlives the disk that held its backups, and needs new ones.
+	if row.Group != "" && errors.Is(err, rpcerr.Precondition) {
+		c.failed(ctx, b, &b.Failed, "backup", fmt.Errorf("the earlier backups are lost, and new ones begin: %w", err))
+		b.Copies, next.Copies, next.TestedAt = nil, nil, time.Time{}
+		if err = c.put(ctx, b); err == nil {
+			err = c.run(ctx, next, r)
+		}
+	}
 	if err != nil {
 		return err
 	}
@@ -79,6 +72,29 @@ func (c *copier) backup(ctx context.Context, b *cf.Backups, keep int) error {
 		return c.Nodes.RemoveServer(ctx, old.Node, dataservice.Removal{ID: b.GUID, Role: jobs.BackupsDir})
 	}
 	return nil
+}
+
+// destination returns b with the repository that the next copy goes to.
+func (c *copier) destination(ctx context.Context, b *cf.Backups, node string) (next cf.Backups, err error) {
+	next = *b
+	if next.Store, _, err = c.BackupStore(b.GUID); err != nil {
+		return next, fmt.Errorf("the place for backups: %w", err)
+	}
+	next.Node = ""
+	if next.Store == "" {
+		next.Node = node
+	}
+	if next.Store != b.Store || next.Node != b.Node {
+		next.Copies = nil // a new place begins with this copy
+	}
+	if b.Password != nil {
+		return next, nil
+	}
+	if next.Password, err = state.SealCredentials(c.Sealer, b.GUID, []byte(newPassword())); err != nil {
+		return next, err
+	}
+	*b = next // recorded first: a copy that fails leaves a repository, too
+	return next, c.put(ctx, b)
 }
 
 // restore replaces the data of an instance, which is made if there is none, by a copy.
@@ -138,12 +154,15 @@ func (c *copier) remove(ctx context.Context, b *cf.Backups) error {
 	var err error
 	if _, found := c.Nodes.Find(b.Node); found {
 		err = c.Nodes.RemoveServer(ctx, b.Node, dataservice.Removal{ID: b.GUID, Role: jobs.BackupsDir})
-	} else if b.Store != "" && len(b.Copies) > 0 {
+	} else if b.Store != "" {
 		e, _ := c.engineOf(b.Service)
 		if nodes := c.Nodes.With(e.Offering.Role); len(nodes) > 0 {
 			err = c.run(ctx, *b, run{program: engine.Forget, e: e, node: nodes[0].ID})
 		} else {
 			err = errors.New("no node runs the role")
+		}
+		if len(b.Copies) == 0 {
+			err = ctx.Err() // one try: the repository may never have been made
 		}
 	}
 	if err == nil {
@@ -227,8 +246,11 @@ func (c *copier) once(ctx context.Context, job jobs.DataServer) error {
 	late := time.Now().Add(copyPlaced)
 	for {
 		ended, status, err := c.Scheduler.Once(ctx, job)
-		if ended {
-			return errors.Join(err, engine.CopyError(status))
+		if ended && status != 0 {
+			n, _ := c.Nodes.Find(job.Node)
+			return fmt.Errorf("%w (on node %s)", engine.CopyError(status), n.Name)
+		} else if ended {
+			return err
 		}
 		if err == nil && time.Now().After(late) {
 			if why := c.Scheduler.Why(ctx, job.GUID); why != "" {

@@ -36,7 +36,7 @@ type Keeper struct {
 	mu   sync.Mutex
 	kept map[string]bool // servers with a goroutine
 
-	turns sync.Map // by service, a channel as the lock of its groups: one server changes at a time
+	turns sync.Map // by service, or by its backend: a channel as the lock of its groups: one server changes at a time
 
 	behind singleflight.Group // of [Keeper.backend]
 }

@@ -36,7 +36,7 @@ func (b *Broker) imageFor(row cf.DataServer) string {
 func (k *Keeper) start(ctx context.Context, e Engine, row cf.DataServer, job jobs.DataServer) error {
 	waits := job.Image != row.Image
 	if row.Group != "" && row.HasData {
-		stored, _ := k.turns.LoadOrStore(row.Service, make(chan struct{}, 1))
+		stored, _ := k.turns.LoadOrStore(cmp.Or(e.Offering.Backend, row.Service), make(chan struct{}, 1))
 		turn := stored.(chan struct{})
 		select {
 		case turn <- struct{}{}:

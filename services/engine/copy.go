@@ -74,7 +74,7 @@ func CopyError(status int) error {
 	case 14:
 		return errors.New("the server did not take the data")
 	case 137:
-		return errors.New("it needed more memory than it may have")
+		return errors.New("it was killed, perhaps because it ran out of memory")
 	}
 	return fmt.Errorf("it ended with status %d", status)
 }

@@ -5,6 +5,15 @@ umask 077
 export HOME=/tmp TMPDIR=/tmp RESTIC_PROGRESS_FPS=0.01
 printf '%s\n' "$SERVICE_CA" >/tmp/ca.pem
 
+# The container is removed when it exits, and its log with it. The messages of a failure stay on the node.
+exec 4>&2 2>/tmp/messages
+keep_messages() {
+	local status=$?
+	cat /tmp/messages >&4
+	[ "$status" = 0 ] || tail -c 65536 /tmp/messages >/data/last-failure.log || :
+}
+trap keep_messages EXIT
+
 # The directory of this engine's tools, dump and load.
 tools=${0%/*}/${SERVICE_ENGINE:?is not set}
 [ -x "$tools/dump" ] || { echo "instances of $SERVICE_ENGINE cannot be copied" >&2; exit 1; }
