@@ -34,8 +34,11 @@ func watchServers(ctx context.Context, cfg Config, started chan<- struct{}) erro
 
 // releaseLeader ends the Consul session of a PostgreSQL leader that has exited. The others would wait 20 seconds for it to expire.
 func releaseLeader(ctx context.Context, cfg Config, servers fence.Servers, e fence.Exit) {
+	if e.Role != "postgresql" {
+		return
+	}
 	env := cfg.Servers.variables(e.Role, e.ID)
-	if e.Role != "postgresql" || env("SERVICE_GROUP") == "" {
+	if env("SERVICE_GROUP") == "" {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, releaseWithin)

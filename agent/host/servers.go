@@ -136,7 +136,10 @@ func exports(env []string) string {
 
 // variables looks up values without quotes in the environment of a server; "" if there is none.
 func (d Servers) variables(role, id string) func(name string) string {
-	text, _ := os.ReadFile(filepath.Join(string(d), role, id, "config", filepath.Base(dataservice.EnvFile)))
+	var text []byte
+	if dir, err := d.path(role, id); err == nil {
+		text, _ = os.ReadFile(filepath.Join(dir, "config", filepath.Base(dataservice.EnvFile)))
+	}
 	return func(name string) string {
 		_, rest, _ := strings.Cut(string(text), "export "+name+"='")
 		value, _, _ := strings.Cut(rest, "'")
