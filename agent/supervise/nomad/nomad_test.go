@@ -311,6 +311,10 @@ func checkRenewal(t *testing.T, n *node, cl cluster) {
 		return err
 	})
 	supervisetest.Eventually(t, 5*time.Second, "ready after a reload", n.Ready) // it reopens its HTTP port last
+	supervisetest.Eventually(t, 15*time.Second, "a leader after a reload", func(ctx context.Context) error {
+		_, err := n.Leader(ctx)
+		return err
+	})
 	if st := n.child.Status(); st.PID != pid {
 		t.Errorf("status %+v, want the same process", st)
 	}
