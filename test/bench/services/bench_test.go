@@ -3,6 +3,7 @@ package services
 import (
 	"context"
 	"fmt"
+	"math"
 	"net"
 	"net/http"
 	"net/url"
@@ -19,7 +20,7 @@ import (
 	"github.com/stackato/stackato/test/bench/micro"
 )
 
-const rounds = 5 // medians are reported
+const rounds = 41 // short ones: the speed of a shared machine drifts
 
 // BenchmarkEngines compares an instance of the plan large with a server of the same image that is started by hand. Both
 // use TLS and are called at the address of their container, in turns.
@@ -131,17 +132,29 @@ func (s server) ready(e engine, began time.Time) {
 	s.shell(e.fill + " && sync")
 }
 
-func compare(e engine, both ...server) {
-	results := make([][]float64, len(both))
-	for range rounds {
-		for i, s := range both {
-			results[i] = append(results[i], number(s.b, e.result, s.shell(e.load)))
+// compare loads both servers in turns, each first every other time, and reports the median of the rounds' ratios with its
+// 95 % confidence interval.
+func compare(e engine, own, hand server) {
+	both := [2]server{own, hand}
+	var results [2][]float64
+	var ratios []float64
+	for _, s := range both {
+		s.shell(e.load) // fills the caches
+	}
+	for round := range rounds {
+		for _, i := range []int{round % 2, 1 - round%2} {
+			results[i] = append(results[i], number(own.b, e.result, both[i].shell(e.load)))
 		}
+		ratios = append(ratios, results[0][round]/results[1][round])
 	}
 	for i, s := range both {
-		s.b.Logf("%sper-second: %.0f", s.prefix, results[i])
 		s.b.ReportMetric(median(results[i]), s.prefix+"per-second")
 	}
+	slices.Sort(ratios)
+	margin := int(math.Ceil(0.98 * math.Sqrt(rounds))) // in ranks
+	own.b.ReportMetric(ratios[rounds/2], "ratio")
+	own.b.ReportMetric(ratios[rounds/2-margin], "ratio-low")
+	own.b.ReportMetric(ratios[rounds/2+margin], "ratio-high")
 }
 
 func number(b *testing.B, pattern, text string) float64 {

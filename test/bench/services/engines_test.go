@@ -27,7 +27,7 @@ var engines = []engine{
 			echo 'host all all all trust' >>db/pg_hba.conf
 			exec postgres -D db -h '*' -p 11999 -k /tmp -c ssl=on -c ssl_cert_file=/tmp/cert -c ssl_key_file=/tmp/key`,
 		query: "psql $URI -c 'SELECT 1'", fill: "pgbench --initialize --scale 20 --quiet $URI",
-		load: "pgbench --client 8 --jobs 2 --time 8 $URI", result: `tps = ([0-9.]+)`,
+		load: "pgbench --client 8 --jobs 2 --no-vacuum --time 2 $URI", result: `tps = ([0-9.]+)`,
 		dump: "pg_dump --clean $URI", restore: "psql --quiet --single-transaction $URI",
 	},
 	{
@@ -36,7 +36,7 @@ var engines = []engine{
 			mkdir db/bench
 			exec mariadbd --no-defaults --datadir=/tmp/db --socket=/tmp/s --port=11999 --skip-name-resolve --skip-grant-tables --ssl-cert=/tmp/cert --ssl-key=/tmp/key`,
 		query: "mariadb" + mysql + " -e 'SELECT 1'", fill: sysbenchFiles + sysbench + " prepare",
-		load: sysbench + " --threads=8 --time=8 run", result: `transactions: +\d+ +\(([0-9.]+)`,
+		load: sysbench + " --threads=8 --time=2 run", result: `transactions: +\d+ +\(([0-9.]+)`,
 		dump: "mariadb-dump" + mysql, restore: "mariadb" + mysql,
 	},
 	{
@@ -44,7 +44,7 @@ var engines = []engine{
 		start: `exec redis-server --port 0 --tls-port 11999 --tls-cert-file cert --tls-key-file key --tls-auth-clients no --protected-mode no \
 			--appendonly yes --save '' --repl-diskless-sync-delay 0 --user bench on '>secret' '~*' +@all`,
 		query: "redis-cli" + redis + " PING", fill: "redis-benchmark" + redis + " -t set -n 300000 -r 100000000 -d 200 -P 50 -q",
-		load: "redis-benchmark" + redis + " -t set -c 8 -n 200000 -q", result: `SET: ([0-9.]+) requests per second`,
+		load: "redis-benchmark" + redis + " -t set -c 8 -n 50000 -q", result: `SET: ([0-9.]+) requests per second`,
 		dump: "redis-cli" + redis + " --rdb -",
 		restore: `docker exec -i $CONTAINER sh -ec 'cat >dump.rdb; redis-server --port 7000 --daemonize yes
 			until redis-cli -p 7000 PING | grep PONG; do sleep 0.05; done'`,
