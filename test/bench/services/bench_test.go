@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math"
-	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -20,23 +19,31 @@ import (
 	"github.com/stackato/stackato/test/bench/micro"
 )
 
-const rounds = 41 // short ones: the speed of a shared machine drifts
+const rounds = 31 // short ones: the speed of a shared machine drifts
 
 // BenchmarkEngines compares an instance of the plan large with a server of the same image that is started by hand. Both
-// use TLS and are called at the address of their container, in turns.
+// use TLS. Ours is called from the network of a bound app, at the address in its credentials; the other from a plain container, at
+// its container's address.
 func BenchmarkEngines(b *testing.B) {
 	for _, e := range engines {
 		b.Run(e.name, func(b *testing.B) {
 			cloud := micro.Open(b)
 			cf := cloud.CF()
+			makeNetwork(b)
+			image := cloud.Setting("services/image")
+			cf.Run("push", "bench-client", "--no-manifest", "--no-route", "-m", "32M", "-p", sample(b))
+			plain := startByHand(b, image, "exec sleep infinity")
 			for b.Loop() {
 				began := time.Now()
 				cf.Run("create-service", e.name, "large", "db", "--wait")
-				cf.Run("create-service-key", "db", "bench")
-				own := reach(b, "", containerOf(b, e.name), key(b, cloud))
+				cf.Run("bind-service", "bench-client", "db", "--binding-name", "bench")
+				cf.Run("restart", "bench-client")
+				app := strings.TrimSpace(docker(b, "ps", "--quiet", "--latest", "--filter", "label=stackato.kind=app"))
+				own := reach(b, "", app, containerOf(b, e.name), binding(b, cloud))
 				own.ready(e, began)
 				began = time.Now()
-				hand := reach(b, "hand-", startByHand(b, cloud.Setting("services/image"), e.start), e.name+"://bench:secret@host:11999/bench")
+				rival := startByHand(b, image, e.start)
+				hand := reach(b, "hand-", plain, rival, e.name+"://bench:secret@"+inspect(b, rival, ".NetworkSettings.Networks."+network+".IPAddress")+":11999/bench")
 				hand.ready(e, began)
 				compare(e, own, hand)
 
@@ -61,6 +68,7 @@ func BenchmarkEngines(b *testing.B) {
 func BenchmarkOthers(b *testing.B) {
 	cloud := micro.Open(b)
 	cf := cloud.CF()
+	makeNetwork(b)
 	for b.Loop() {
 		for _, service := range []string{"rabbit", "memcached", "mongodb", "filesystem", "harbor"} {
 			took := cf.Run("create-service", service, "free", service, "--wait") + cf.Run("create-service-key", service, "bench")
@@ -96,17 +104,27 @@ func BenchmarkFailoverByHand(b *testing.B) {
 type server struct {
 	b              *testing.B
 	prefix         string // of its metrics
+	client         string // a process in whose network the clients run
 	container, dir string
 	env            []string
 }
 
-func reach(b *testing.B, prefix, container, uri string) server {
+func sample(b *testing.B) string {
+	dir, err := filepath.Abs("../../../samples/static")
+	must(b, err)
+	return dir
+}
+
+func inspect(b *testing.B, container, field string) string {
+	return strings.TrimSpace(docker(b, "inspect", "--format", "{{"+field+"}}", container))
+}
+
+func reach(b *testing.B, prefix, from, container, uri string) server {
 	u, err := url.Parse(uri)
 	must(b, err)
-	host := strings.TrimSpace(docker(b, "inspect", "--format", "{{.NetworkSettings.IPAddress}}", container))
-	u.Host, u.RawQuery = net.JoinHostPort(host, u.Port()), "sslmode=require"
+	u.RawQuery = "sslmode=require"
 	password, _ := u.User.Password()
-	return server{b, prefix, container, b.TempDir(), append(os.Environ(), "CONTAINER="+container, "URI="+u.String(), "HOST="+host, "PORT="+u.Port(),
+	return server{b, prefix, inspect(b, from, ".State.Pid"), container, b.TempDir(), append(os.Environ(), "CONTAINER="+container, "URI="+u.String(), "HOST="+u.Hostname(), "PORT="+u.Port(),
 		"LOGIN="+u.User.Username(), "PASSWORD="+password, "NAME="+strings.TrimPrefix(u.Path, "/"))}
 }
 
@@ -114,7 +132,7 @@ func (s server) shell(line string) string {
 	s.b.Helper()
 	ctx, cancel := context.WithTimeout(s.b.Context(), 5*time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "sh", "-c", line)
+	cmd := exec.CommandContext(ctx, "nsenter", "--net", "--target", s.client, "sh", "-c", line)
 	var stderr strings.Builder
 	cmd.Dir, cmd.Env, cmd.Stderr = s.dir, s.env, &stderr
 	out, err := cmd.Output()
@@ -177,21 +195,33 @@ func containerOf(b *testing.B, service string) string {
 	return strings.TrimSpace(docker(b, "ps", "--quiet", "--latest", "--filter", "label=stackato.kind=server", "--filter", "label=stackato.type="+service))
 }
 
+// network is for containers that are started by hand: on the default one the cloud's firewall keeps them apart.
+const network = "stackato_bench"
+
+func makeNetwork(b *testing.B) {
+	docker(b, "network", "create", network)
+	removeLater(b, "network", "rm", network)
+}
+
+func removeLater(b *testing.B, args ...string) {
+	b.Cleanup(func() {
+		if out, err := exec.Command("docker", args...).CombinedOutput(); err != nil {
+			b.Errorf("%v: %s", err, out)
+		}
+	})
+}
+
 // startByHand runs a script in the image, in a folder on disk that has a certificate, until the benchmark ends.
 func startByHand(b *testing.B, image, script string) (container string) {
 	const certificate = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=bench -keyout key -out cert\n"
 	name := fmt.Sprintf("bench-%d", time.Now().UnixNano())
-	docker(b, "run", "--detach", "--name", name, "--memory", "512m", "--user", "2101", "--volume", "/tmp", "--workdir", "/tmp", image, "sh", "-ec", certificate+script)
-	b.Cleanup(func() {
-		if out, err := exec.Command("docker", "rm", "--force", "--volumes", name).CombinedOutput(); err != nil {
-			b.Errorf("%v: %s", err, out)
-		}
-	})
+	docker(b, "run", "--detach", "--name", name, "--network", network, "--memory", "512m", "--user", "2101", "--volume", "/tmp", "--workdir", "/tmp", image, "sh", "-ec", certificate+script)
+	removeLater(b, "rm", "--force", "--volumes", name)
 	return name
 }
 
-// key returns the URI of the newest service key.
-func key(b *testing.B, cloud *micro.Cloud) string {
+// binding returns the URI of the newest binding.
+func binding(b *testing.B, cloud *micro.Cloud) string {
 	b.Helper()
 	var list struct {
 		Resources []struct {
@@ -204,10 +234,10 @@ func key(b *testing.B, cloud *micro.Cloud) string {
 		} `json:"credentials"`
 	}
 	const path = "/v3/service_credential_bindings"
-	_, err := cloud.Do(b.Context(), http.MethodGet, path+"?type=key&names=bench&order_by=-created_at", nil, &list)
+	_, err := cloud.Do(b.Context(), http.MethodGet, path+"?type=app&names=bench&order_by=-created_at", nil, &list)
 	must(b, err)
 	if len(list.Resources) == 0 {
-		b.Fatal("there is no key")
+		b.Fatal("there is no binding")
 	}
 	_, err = cloud.Do(b.Context(), http.MethodGet, path+"/"+list.Resources[0].GUID+"/details", nil, &details)
 	must(b, err)
