@@ -35,11 +35,12 @@ func (g *Guard) AdmitServers(ctx context.Context, all []Admission) error {
 func (g *Guard) admit(ctx context.Context, chain string, all []Admission) error {
 	rules := []string{}
 	for _, a := range all {
-		to := fmt.Sprintf(" -d %s/32", a.Server.Addr())
+		// Without its userland proxy Docker has replaced the address of a server on this node by that of its container.
+		to := fmt.Sprintf(" -m conntrack --ctorigdst %s", a.Server.Addr())
 		if a.Server.Addr().IsUnspecified() { // dataservice.AnyNode
 			to = ""
 		}
-		rules = append(rules, fmt.Sprintf("-s %s/32%s -p tcp -m tcp --dport %d -j ACCEPT", a.Container, to, a.Server.Port()))
+		rules = append(rules, fmt.Sprintf("-s %s/32 -p tcp -m tcp --dport %d%s -j ACCEPT", a.Container, a.Server.Port(), to))
 	}
 	g.admitting.Lock()
 	defer g.admitting.Unlock()

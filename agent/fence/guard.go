@@ -49,7 +49,7 @@ type GuardConfig struct {
 // services, and everybody but routers away from containers; and it keeps one
 // container from using up the connections of all. It owns a chain
 // that DOCKER-USER jumps to and one that INPUT jumps to: what a container
-// sends to its own node, published ports included, never passes DOCKER-USER.
+// sends to its own node, Docker's userland proxy included, never passes DOCKER-USER.
 type Guard struct {
 	cfg    GuardConfig
 	change chan struct{} // holds one
@@ -176,6 +176,8 @@ func (g *Guard) rules(tooMany string) (forward, input []string) {
 			input, forward = append(input, rule), append(forward, rule)
 		}
 	}
+	// An admission to a port of any node is none to that port of another container.
+	forward = append(forward, fmt.Sprintf("-i %s -o %s -m conntrack ! --ctstate DNAT %s", bridge, bridge, reject))
 	for _, chain := range g.admits() {
 		rule := fmt.Sprintf("-i %s %s -j %s", bridge, servers, chain)
 		input, forward = append(input, rule), append(forward, rule)

@@ -2,12 +2,14 @@ package fence
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -35,6 +37,7 @@ func TestRules(t *testing.T) {
 		"-m conntrack --ctstate RELATED,ESTABLISHED -j RETURN",
 		"-i docker0 -m connlimit --connlimit-above 100 --connlimit-mask 32 --connlimit-saddr" + reject,
 		"-d 10.0.0.1/32 -i docker0 -p tcp -m tcp --dport 443 -j RETURN",
+		"-i docker0 -o docker0 -m conntrack ! --ctstate DNAT" + reject,
 		"-i docker0 -p tcp -m tcp --dport 12000:19999 -j STACKATO-SERVICES",
 		"-i docker0 -p tcp -m tcp --dport 12000:19999 -j STACKATO-BACKENDS",
 		"-i docker0 -o docker0" + reject,
@@ -268,6 +271,48 @@ func TestGuard(t *testing.T) {
 	}
 	if got := n.reachedOutside(n.peer + ":" + published); !all(got, true) {
 		t.Errorf("a router does not reach the app: %v", got)
+	}
+}
+
+// TestAdmission: a container reaches a server on its own node when it is admitted, and only by the node's address. That holds
+// when the kernel forwards the port, and when a process of the node listens on it, as Docker's userland proxy does.
+func TestAdmission(t *testing.T) {
+	n := newNetwork(t, 7)
+	start := func(args ...string) (id, address string) {
+		id = docker(t, slices.Concat([]string{"run", "-d", "--network", n.name, "-e", "PORT=12001"}, args, []string{built.image, "/bin/testapp"})...)
+		t.Cleanup(func() { docker(t, "rm", "-f", id) })
+		return id, docker(t, "inspect", "-f", "{{range .NetworkSettings.Networks}}{{.IPAddress}}{{end}}", id)
+	}
+	published, proxied := n.peer+":12001", n.peer+":12002"
+	_, direct := start("-p", published+":12001")
+	direct += ":12001"
+	app, address := start()
+	l, err := net.Listen("tcp", proxied)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	reached := func() map[string]bool {
+		return answers(docker(t, "exec", app, "/bin/testapp", "dial", published, proxied, direct))
+	}
+	await(t, "all to be reached without the guard", func() bool { return all(reached(), true) })
+	g := NewGuard(GuardConfig{Bridge: n.bridge, Chain: strings.ToUpper(n.name)})
+	t.Cleanup(func() {
+		if err := g.Remove(context.Background()); err != nil {
+			t.Error(err)
+		}
+	})
+	for node, want := range map[string]bool{n.peer: true, "0.0.0.0": true, n.outside: false} {
+		list := admitted(Container{IP: address}, []string{node + ":12001", node + ":12002"})
+		if err := errors.Join(g.Admit(t.Context(), list), g.apply(t.Context())); err != nil {
+			t.Fatal(err)
+		}
+		if diff := cmp.Diff(map[string]bool{published: want, proxied: want, direct: false}, reached()); diff != "" {
+			t.Errorf("admitted to %s: %s", node, diff)
+		}
+		if chain := g.admits()[0]; !holds(t.Context(), chain, g.admitted[chain]) {
+			t.Errorf("iptables prints %q in other words", g.admitted[chain])
+		}
 	}
 }
 
