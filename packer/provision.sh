@@ -8,6 +8,9 @@ cloud-init status --wait >/dev/null || true # it works with apt, too
 apt-get update
 [ -z "$SESSION_MANAGER" ] ||
 	/usr/lib/apt/apt-helper download-file "$SESSION_MANAGER/debian_$(dpkg --print-architecture)/amazon-ssm-agent.deb" /tmp/session-manager.deb
+# Docker's userland proxy would halve the throughput between apps and their data services.
+mkdir -p /etc/docker
+[ -e /etc/docker/daemon.json ] || echo '{"userland-proxy": false}' >/etc/docker/daemon.json
 apt-get install --yes --no-install-recommends /tmp/*.deb
 cat /usr/share/stackato/*-image | xargs docker image inspect >/dev/null # or the machine would be of no use
 rm /usr/share/stackato/*.tar                                            # Docker has them now
