@@ -18,6 +18,10 @@ import (
 // was too slow.
 const spare = 30 * time.Second
 
+// schedulerTimeout is how long a build waits for any decision of the scheduler. When a server of Nomad dies
+// with the build's evaluation, another one gets it only after a minute, which cannot be configured.
+const schedulerTimeout = 3 * time.Minute
+
 // Run ends builds of which nobody reports the end, as the Primary of a term,
 // until ctx is done; then it returns nil.
 func (s *Stager) Run(ctx context.Context, term uint64) error {
@@ -102,9 +106,9 @@ func (s *Stager) verdict(ctx context.Context, b cf.Build) (*failure, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case u == nil && age >= s.cfg.PlaceWithin:
+	case u == nil && age >= schedulerTimeout:
 		return &failure{staging.ErrInsufficient, fmt.Sprintf(
-			"The scheduler did not start the build within %v. (kato status)", s.cfg.PlaceWithin)}, nil
+			"The scheduler did not start the build within %v. (kato status)", schedulerTimeout)}, nil
 	case u == nil, (u.Full() || u.Coming(set.Zones, set.Images)) && age < s.cfg.PlaceWithin:
 		return nil, nil
 	}

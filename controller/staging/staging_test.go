@@ -228,7 +228,7 @@ func TestFailuresThatNobodyReports(t *testing.T) {
 			0, &deploy.Unplaced{Nodes: 1, Filtered: 1, Constraints: map[string]int{"stack_stack_2": 1}, Image: "stack:2"},
 			nil, 6 * time.Second, "InsufficientResources - No DEA that may take it has the image stack:2, which the stack is, verified. n1 has stack:1.",
 		},
-		"not taken": {0, nil, nil, 2 * time.Minute, "InsufficientResources - The scheduler did not start the build within 1m0s."},
+		"not taken": {0, nil, nil, 4 * time.Minute, "InsufficientResources - The scheduler did not start the build within 3m0s."},
 		"no DEA":    {0, &deploy.Unplaced{}, nil, 6 * time.Second, "InsufficientResources - No DEA is there"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -268,19 +268,25 @@ func TestPatience(t *testing.T) {
 		"the zone is coming":  {Nodes: 1, Filtered: 1, Constraints: map[string]int{"placement_zone_silver": 1}},
 		"the image is coming": {Nodes: 1, Filtered: 1, Constraints: map[string]int{"stack_stack_1": 1}, Image: "stack:1"},
 	} {
-		t.Run(name, func(t *testing.T) { testPatience(t, why) })
+		t.Run(name, func(t *testing.T) { testPatience(t, why, 30*time.Second) })
 	}
+	t.Run("a server died with the evaluation", func(t *testing.T) { testPatience(t, nil, 90*time.Second) })
 }
 
-func testPatience(t *testing.T, why *deploy.Unplaced) {
+func testPatience(t *testing.T, why *deploy.Unplaced, age time.Duration) {
 	w := newWorld(t)
 	w.nomad.Room, w.nomad.Why = 0, why
 	waiting, _ := w.build("waiting", "n1")
 	w.nomad.Room = -1
 	running, _ := w.build("running", "n1")
-	w.later(30 * time.Second)
+	w.later(age)
 	w.run()
-	// Another build's end shows that the two were looked at.
+	// When two other builds have failed in turn, a whole round of checks is over.
+	for _, name := range []string{"first", "second"} {
+		b, alloc := w.build(name, "n1")
+		w.nomad.Change(alloc, func(a *deploy.Alloc) { a.State = deploy.AllocLost })
+		w.await(b.GUID)
+	}
 	w.nomad.Room = 0
 	third, _ := w.build("third", "n1")
 	w.must(w.nomad.Remove(t.Context(), jobs.StagingID(third.GUID)))

@@ -103,7 +103,7 @@ func readYourWrites(t *testing.T, c *cloud) {
 // and has it then.
 func blobsOutliveAController(t *testing.T, c *cloud) {
 	u := c.newUser(t)
-	ctx := bounded(t, 3*time.Minute)
+	ctx := bounded(t, 2*patience)
 	primary, err := c.Primary(ctx)
 	must(t, err)
 	// Not the Primary: its loss is another story.
