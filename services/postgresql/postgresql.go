@@ -8,7 +8,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net/url"
+	"time"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -62,15 +64,33 @@ func run(ctx context.Context, s engine.Server, database string, statements ...st
 	}
 	defer func() { err = errors.Join(err, c.Close(context.WithoutCancel(ctx))) }()
 	for _, st := range statements {
-		if _, err := c.Exec(ctx, st).ReadAll(); err != nil && !isCode(err, duplicateObject, duplicateDatabase) {
+		if err := execute(ctx, c, st); err != nil && !isCode(err, duplicateObject, duplicateDatabase) {
 			return fmt.Errorf("postgresql: %w", err)
 		}
 	}
 	return nil
 }
 
+// execute runs a statement, and repeats it after a conflict: of two sessions that change the same role or database,
+// PostgreSQL fails one. A lock of ours would let a tenant's open transaction hold up all other instances.
+func execute(ctx context.Context, c *pgconn.PgConn, statement string) error {
+	for try := 1; ; try++ {
+		_, err := c.Exec(ctx, statement).ReadAll()
+		if try == 10 || !isCode(err, internalError, uniqueViolation) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(rand.N(time.Duration(try) * 50 * time.Millisecond)):
+		}
+	}
+}
+
 // Codes of errors.
 const (
+	internalError     = "XX000" // also "tuple concurrently updated"
+	uniqueViolation   = "23505"
 	duplicateObject   = "42710"
 	duplicateDatabase = "42P04"
 	noDatabase        = "3D000"

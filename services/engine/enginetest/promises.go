@@ -84,6 +84,7 @@ func Run(t *testing.T, c Case) {
 	if t.Failed() {
 		return // nothing is bound
 	}
+	t.Run("steps can run at the same time", p.concurrent)
 	t.Run("the wrong password and strangers are refused", p.strangers)
 	t.Run("data outlive the container", p.recreate)
 	t.Run("a killed server has what it acknowledged", p.kill)
