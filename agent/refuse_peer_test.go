@@ -145,6 +145,7 @@ func TestNodeWithoutTheRoleRefused(t *testing.T) {
 		call(cluster.MethodSetRoles, cluster.RoleRequest{Node: n1.id(), Roles: node.NewRoleSet(node.Base)}),
 		call(cluster.MethodSetRoles, cluster.RoleRequest{Node: dea.id(), Roles: roles(t, "base,controller,router"), Generation: 1}),
 		call(cluster.MethodUpdateNode, cluster.NodeUpdate{Node: n1.id(), Zone: &zone}),
+		call(cluster.MethodUpdateNode, cluster.NodeUpdate{Node: dea.id(), Group: "apps"}),
 		call(cluster.MethodRemoveNode, cluster.RemoveRequest{Node: "n1", Force: true}),
 	} {
 		if err := a.do(n1.ctx(), client, n1.target()); !errors.Is(err, rpcerr.Denied) {

@@ -58,6 +58,7 @@ type nodeUpdate struct {
 	LeavingAllowed bool          `json:"force,omitempty"` // with Leaving: also as last controller
 	Leaving        *bool         `json:"leaving,omitempty"`
 	Retiring       *bool         `json:"retiring,omitempty"`
+	Group          string        `json:"group,omitempty" since:"3"`
 }
 
 type removeInput struct {
@@ -266,6 +267,9 @@ func applyNodeUpdate(tx *consensus.Tx, in nodeUpdate) (Member, error) {
 	}
 	if in.Retiring != nil {
 		m.Retiring = *in.Retiring
+	}
+	if in.Group != "" {
+		m.Group = in.Group
 	}
 	if in.Zone != nil {
 		m.Zone = *in.Zone

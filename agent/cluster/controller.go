@@ -230,6 +230,7 @@ type NodeUpdate struct {
 	Stopped      *node.RoleSet `json:"stopped,omitempty"`
 	Version      *string       `json:"version,omitempty"`
 	Retiring     *bool         `json:"retiring,omitempty"`
+	Group        string        `json:"group,omitempty"` // for controllers only
 	// Capabilities are the commands that a controller's build knows.
 	Capabilities consensus.Capabilities `json:"capabilities,omitempty"`
 }
@@ -239,6 +240,9 @@ type NodeUpdate struct {
 func (c *core) UpdateNode(ctx context.Context, by Caller, u NodeUpdate) (node.Node, error) {
 	if !by.Controller && by.ID != u.Node {
 		return node.Node{}, rpcerr.New(rpcerr.Denied, "only a controller may change another node").WithHint("run the command on a controller")
+	}
+	if !by.Controller && u.Group != "" {
+		return node.Node{}, rpcerr.New(rpcerr.Denied, "only a controller may set the group of a node")
 	}
 	zones := slices.Concat(u.AddPlacement, u.DelPlacement)
 	if u.Zone != nil {
@@ -257,7 +261,7 @@ func (c *core) UpdateNode(ctx context.Context, by Caller, u NodeUpdate) (node.No
 	}
 	m, err := cmdNodeUpdate.Propose(ctx, c.cons, nodeUpdate{
 		ID: u.Node, Zone: u.Zone, AddPlacement: u.AddPlacement, DelPlacement: u.DelPlacement,
-		Stopped: u.Stopped, Version: u.Version, Retiring: u.Retiring,
+		Stopped: u.Stopped, Version: u.Version, Retiring: u.Retiring, Group: u.Group,
 	})
 	return m.Node, err
 }

@@ -131,7 +131,7 @@ func (c membership) admit(ctx context.Context, r JoinRequest) (Member, error) {
 	}
 	n := r.Node
 	n.Address = addr.String() // one address has one form: rows are compared by it
-	n.JoinedAt, n.Generation, n.Leaving, n.Retiring, n.AllowedRoles = c.cfg.Now(), 1, false, false, 0
+	n.JoinedAt, n.Generation, n.Leaving, n.Retiring, n.AllowedRoles, n.Group = c.cfg.Now(), 1, false, false, 0, ""
 	n.StoppedRoles &= n.Roles
 	n.PlacementZones = []string{}
 	return cmdJoin.Propose(ctx, c.cons, joinInput{

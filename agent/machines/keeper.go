@@ -1,6 +1,7 @@
 package machines
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,8 @@ type Cluster interface {
 	// Policies returns the groups that are kept, by name.
 	Policies(ctx context.Context) (map[string]Policy, error)
 	Members(ctx context.Context) ([]Member, error)
+	// SetGroup records which group a node's machine belongs to.
+	SetGroup(ctx context.Context, name, group string) error
 	// Retire moves a node's apps elsewhere; with an error the node goes on as before. With
 	// undo it may run apps again.
 	Retire(ctx context.Context, name string, undo bool) error
@@ -27,6 +30,7 @@ type Cluster interface {
 // Member is a node of the cluster.
 type Member struct {
 	Name, Address string
+	Group         string // as last given to SetGroup
 	Up            bool
 	Apps          bool // it takes apps, and Room is known
 	Bound         bool // controllers and nodes with data: no cloud may end them by itself
@@ -56,9 +60,9 @@ type Keeper struct {
 
 // kept is what is remembered of a group.
 type kept struct {
+	name    string
 	history History
-	seen    map[string]time.Time // when a machine was last in the group, by address
-	away    map[string]time.Time // since when a node does not answer, by name
+	lost    map[string]time.Time // since when a node is down and its machine gone, by name
 	said    string
 }
 
@@ -106,7 +110,7 @@ func (k *Keeper) round(ctx context.Context) {
 	for name, p := range policies {
 		g := k.groups[name]
 		if g == nil {
-			g = &kept{history: History{Changed: k.now()}, seen: map[string]time.Time{}, away: map[string]time.Time{}}
+			g = &kept{name: name, history: History{Changed: k.now()}}
 			k.groups[name] = g
 		}
 		why, err := k.keep(ctx, g, p, k.driver(name, p))
@@ -134,7 +138,7 @@ func (k *Keeper) keep(ctx context.Context, g *kept, p Policy, d Driver) (string,
 		return "", err
 	}
 	// Where apps find no room the group may have to grow: that does not wait for this.
-	failed := errors.Join(k.letGo(ctx, group, members, d), k.forget(ctx, g, group, members))
+	failed := errors.Join(k.forget(ctx, g, group, members), k.letGo(ctx, group, members, d))
 	load := Load{Nodes: map[string]Room{}, Wanted: group.Wanted}
 	ids := map[string]string{}
 	for _, m := range members {
@@ -145,7 +149,7 @@ func (k *Keeper) keep(ctx context.Context, g *kept, p Policy, d Driver) (string,
 	}
 	decision := p.Decide(k.now(), load, &g.history)
 	if p.DryRun {
-		return decision.Why + " (dry run: nothing is changed)", failed
+		return decision.Why + " (dry run: the size stays)", failed
 	}
 	switch {
 	case decision.Retire != "":
@@ -198,32 +202,25 @@ func (k *Keeper) letGo(ctx context.Context, group Group, members []Member, d Dri
 	return errors.Join(failed...)
 }
 
-// forget takes nodes out of the cluster that do not answer and whose machines have gone. The
-// group must have had the machine in this term: a node that is only switched off, or in
-// another group, stays.
-func (k *Keeper) forget(ctx context.Context, g *kept, group Group, members []Member) error {
-	now := k.now()
-	for _, m := range group.Machines {
-		g.seen[m.Address] = now
-	}
+// forget removes nodes that do not answer and whose machines have gone from the group. The cluster
+// records each node's group, because the Primary may be lost together with the machine. A node that
+// is only switched off, or in another group, stays.
+func (k *Keeper) forget(ctx context.Context, g *kept, group Group, members []Member) (failed error) {
+	now, lost := k.now(), map[string]time.Time{}
 	for _, m := range members {
-		if m.Up {
-			delete(g.away, m.Name)
+		exists := slices.ContainsFunc(group.Machines, func(v Machine) bool { return v.Address == m.Address })
+		if exists && m.Group != g.name {
+			failed = errors.Join(failed, k.cluster.SetGroup(ctx, m.Name, g.name))
+		}
+		if exists || m.Up || m.Bound || m.Group != g.name {
 			continue
 		}
-		if g.away[m.Name].IsZero() {
-			g.away[m.Name] = now
+		lost[m.Name] = cmp.Or(g.lost[m.Name], now)
+		if now.Sub(lost[m.Name]) >= lostAfter {
+			k.log.Info("take a node out of the cluster whose machine has gone", "node", m.Name)
+			failed = errors.Join(failed, k.cluster.Remove(ctx, m.Name))
 		}
-		seen, was := g.seen[m.Address]
-		if m.Bound || !was || seen.Equal(now) || now.Sub(seen) < lostAfter || now.Sub(g.away[m.Name]) < lostAfter {
-			continue
-		}
-		k.log.Info("take a node out of the cluster whose machine has gone", "node", m.Name)
-		if err := k.cluster.Remove(ctx, m.Name); err != nil {
-			return err
-		}
-		delete(g.seen, m.Address)
-		delete(g.away, m.Name)
 	}
-	return nil
+	g.lost = lost
+	return failed
 }

@@ -35,6 +35,11 @@ func (w *world) Policies(context.Context) (map[string]Policy, error) {
 }
 func (w *world) Members(context.Context) ([]Member, error) { return slices.Clone(w.members), nil }
 
+func (w *world) SetGroup(_ context.Context, name, group string) error {
+	w.members[slices.IndexFunc(w.members, func(m Member) bool { return m.Name == name })].Group = group
+	return nil
+}
+
 func (w *world) Retire(_ context.Context, name string, undo bool) error {
 	if w.full && !undo {
 		return errors.New("no room")
@@ -131,7 +136,9 @@ func TestKeeperForgetsLostMachines(t *testing.T) {
 	w.members[0].Up, w.members[1].Up, w.members[2].Up = false, false, false
 	w.members[1].Bound = true
 	w.group.Machines = w.group.Machines[2:] // that of n3 is only switched off
-	w.members = append(w.members, Member{Name: "other", Address: "10.9.9.9"})
+	w.members = append(w.members, Member{Name: "by-hand", Address: "10.9.9.9"}, Member{Name: "other", Address: "10.9.9.8", Group: "routers"})
+
+	k = w.keeper() // the Primary was lost with them
 	w.expect(t, k)
 	w.now = w.now.Add(lostAfter)
 	w.expect(t, k, "remove n1")

@@ -100,6 +100,8 @@ type Node struct {
 	Retiring bool `json:"retiring,omitempty"`
 	// Leaving is set while the node hands over what it does.
 	Leaving bool `json:"leaving,omitempty"`
+	// Group is the group of machines in which a Primary has seen the node's machine, if any.
+	Group string `json:"group,omitempty" since:"3"`
 }
 
 // RPCAddr returns the node's agent address as host:port.

@@ -44,12 +44,18 @@ func (b machineCluster) Members(ctx context.Context) ([]machines.Member, error) 
 		up, _ := r.Peers.Alive(n.ID)
 		room, known := rooms[string(n.ID)]
 		out = append(out, machines.Member{
-			Name: n.Name, Address: n.Address, Up: up || n.ID == r.Peers.Self.ID, Room: room,
+			Name: n.Name, Address: n.Address, Group: n.Group, Up: up || n.ID == r.Peers.Self.ID, Room: room,
 			Apps:  known && !n.Retiring && n.Roles.Without(n.StoppedRoles).Has(node.DEA),
 			Bound: n.Roles.HasAny(node.DataServices().With(node.NewRoleSet(node.Controller))),
 		})
 	}
 	return out, nil
+}
+
+// SetGroup implements machines.Cluster.
+func (b machineCluster) SetGroup(ctx context.Context, name, group string) error {
+	_, err := b.updateNode(ctx, name, cluster.NodeUpdate{Group: group})
+	return err
 }
 
 // Retire implements machines.Cluster.

@@ -23,7 +23,7 @@ func TestMachineImage(t *testing.T) {
 	requireInstances(t)
 	t.Setenv("SERVICES", "no") // TestAMI has them
 	disk := filepath.Join(t.TempDir(), "stackato.qcow2")
-	packages := releasePackages(t, "0.1.0-a", "small")
+	packages := releasePackages(t, "../..", "0.1.0-a", "small")
 	began := time.Now()
 	shell(t, `../../packer/disk.sh "$1" "$2"/*.deb`, disk, packages)
 	t.Logf("the image was made in %s", time.Since(began).Round(time.Second))
@@ -50,7 +50,7 @@ func TestImageOnBase(t *testing.T) {
 	t.Setenv("SERVICES", "no")
 	base, image := filepath.Join(t.TempDir(), "base.qcow2"), filepath.Join(t.TempDir(), "stackato.qcow2")
 	debianImage(t, base)
-	packages := releasePackages(t, "0.1.0-a", "small")
+	packages := releasePackages(t, "../..", "0.1.0-a", "small")
 	began := time.Now()
 	shell(t, `../../packer/qemu.sh "$@"`, image, base, packages)
 	t.Logf("the image was made in %s", time.Since(began).Round(time.Second))
@@ -68,7 +68,7 @@ func TestAMI(t *testing.T) {
 	image := filepath.Join(dir, "image.qcow2")
 	debianImage(t, image)
 	builder := startInstance(t, "", image)
-	packerBuild(t, builder, releasePackages(t, "0.1.0-a", "small"))
+	packerBuild(t, builder, releasePackages(t, "../..", "0.1.0-a", "small"))
 	builder.stop()
 	isClean(t, image)
 
