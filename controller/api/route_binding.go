@@ -1,7 +1,7 @@
 package api
 
 import (
-	"context"
+	"cmp"
 	"encoding/json"
 
 	"github.com/stackato/stackato/controller/auth"
@@ -11,12 +11,12 @@ import (
 
 func (a *API) routeBindingRoutes() []route {
 	return []route{
-		{"POST", "/v3/service_route_bindings", auth.ServiceBind, "Bind a route service to a route. Requests are not sent through it yet.", placed(createRouteBinding)},
+		{"POST", "/v3/service_route_bindings", auth.ServiceBind, "Bind a route service to a route (job if it is managed). Requests are not sent through it yet.", placed(createRouteBinding)},
 		{"GET", "/v3/service_route_bindings", auth.ServiceRead, "List bindings of route services.", each(listRouteBindings)},
 		{"GET", "/v3/service_route_bindings/{guid}", auth.ServiceRead, "Show a binding of a route service.", with((*request).routeBinding, getRouteBinding)},
 		{"PATCH", "/v3/service_route_bindings/{guid}", auth.ServiceWrite, "Change a binding's metadata.", with((*request).routeBinding, updateRouteBinding)},
-		{"DELETE", "/v3/service_route_bindings/{guid}", auth.ServiceBind, "Unbind a route service.", with((*request).routeBinding, deleteRouteBinding)},
-		{"GET", "/v3/service_route_bindings/{guid}/parameters", auth.ServiceRead, "Refused: bindings of user-provided instances have no parameters.", below((*request).routeBinding, getRouteBindingParameters)},
+		{"DELETE", "/v3/service_route_bindings/{guid}", auth.ServiceBind, "Unbind a route service (job if it is managed).", with((*request).routeBinding, deleteRouteBinding)},
+		{"GET", "/v3/service_route_bindings/{guid}/parameters", auth.ServiceSecrets, "Show the parameters of a binding, if its broker tells them.", with((*request).routeBinding, getRouteBindingParameters)},
 	}
 }
 
@@ -32,7 +32,7 @@ type routeBindingJSON struct {
 func presentRouteBinding(r *request, b cf.RouteBinding) any {
 	i, _ := r.view.ServiceInstance(b.ServiceInstanceGUID)
 	return routeBindingJSON{
-		head: headOf(b.Resource), RouteServiceURL: state.HideLogin(i.RouteServiceURL), LastOperation: lastOperationOf(b.Resource), Metadata: metadataOf(b.Metadata),
+		head: headOf(b.Resource), RouteServiceURL: state.HideLogin(cmp.Or(b.RouteServiceURL, i.RouteServiceURL)), LastOperation: r.operationOf(b.Resource), Metadata: metadataOf(b.Metadata),
 		Relationships: map[string]relation{"service_instance": toOne(b.ServiceInstanceGUID), "route": toOne(b.RouteGUID)},
 		Links: links{
 			"self":             {Href: r.link("/v3/service_route_bindings/", b.GUID)},
@@ -125,18 +125,30 @@ func createRouteBinding(r *request) (response, error) {
 	if route, found := r.view.Route(rt); !found || !r.seesRoute()(&route) {
 		return response{}, cf.ErrUnprocessable.With("The route could not be found: %s", cut(rt))
 	}
-	if body.Parameters != nil && string(*body.Parameters) != "null" && string(*body.Parameters) != "{}" {
-		return response{}, cf.ErrUnprocessable.With("Binding parameters are not supported for user-provided service instances")
-	}
 	meta, err := body.Metadata.fresh()
 	if err != nil {
 		return response{}, err
 	}
 	b := cf.RouteBinding{Resource: r.resource(), Metadata: meta, RouteGUID: rt, ServiceInstanceGUID: i.GUID}
-	if err := state.CreateRouteBinding.Do(r.auditRouteBinding("create", b, i.SpaceGUID), r.store(), b); err != nil {
+	r.warn("Requests are not sent through route services yet: they reach the app directly.")
+	return r.bindRoute(i, b, body.Parameters)
+}
+
+func (r *request) bindRoute(i cf.ServiceInstance, b cf.RouteBinding, parameters *json.RawMessage) (_ response, err error) {
+	if i.Managed() {
+		start := state.ServiceStart{RouteBinding: &b}
+		p, _ := r.view.ServicePlan(i.PlanGUID)
+		if start.Operation.Parameters, err = r.sealParameters(b.GUID, p.Schemas.Bind, parameters); err != nil {
+			return response{}, err
+		}
+		return r.operate(r.routeBindingEvent("start_create", b), cf.OfBinding, cf.OperationCreate, b.GUID, start)
+	}
+	if err := noParameters(parameters); err != nil {
 		return response{}, err
 	}
-	r.warn("The binding is kept, but requests are not sent through the route service yet: they reach the app directly.")
+	if err := state.CreateRouteBinding.Do(state.WithEvent(r.Context(), r.routeBindingEvent("create", b)), r.store(), b); err != nil {
+		return response{}, err
+	}
 	return created(presentRouteBinding(r, b))
 }
 
@@ -145,7 +157,7 @@ func updateRouteBinding(r *request, b cf.RouteBinding) (response, error) {
 	if err != nil {
 		return response{}, err
 	}
-	ctx := r.auditRouteBinding("update", b, r.spaceOfRouteBinding(&b))
+	ctx := state.WithEvent(r.Context(), r.routeBindingEvent("update", b))
 	if b, err = state.UpdateRouteBinding.Do(ctx, r.store(), state.RouteBindingUpdate{GUID: b.GUID, Metadata: meta, At: r.now}); err != nil {
 		return response{}, err
 	}
@@ -153,18 +165,22 @@ func updateRouteBinding(r *request, b cf.RouteBinding) (response, error) {
 }
 
 func deleteRouteBinding(r *request, b cf.RouteBinding) (response, error) {
-	ctx := r.auditRouteBinding("delete", b, r.spaceOfRouteBinding(&b))
+	if i, _ := r.view.ServiceInstance(b.ServiceInstanceGUID); i.Managed() {
+		return r.operate(r.routeBindingEvent("start_delete", b), cf.OfBinding, cf.OperationDelete, b.GUID, state.ServiceStart{})
+	}
+	ctx := state.WithEvent(r.Context(), r.routeBindingEvent("delete", b))
 	if err := state.DeleteRouteBinding.Do(ctx, r.store(), state.Target{GUID: b.GUID, At: r.now}); err != nil {
 		return response{}, err
 	}
 	return noContent()
 }
 
-func getRouteBindingParameters(*request) (response, error) {
-	return response{}, cf.ErrBadRequest.With("User provided service instances do not support fetching route bindings parameters.")
+func getRouteBindingParameters(r *request, b cf.RouteBinding) (response, error) {
+	i, _ := r.view.ServiceInstance(b.ServiceInstanceGUID)
+	return r.askBroker(i, b.GUID)
 }
 
-func (r *request) auditRouteBinding(change string, b cf.RouteBinding, space string) context.Context {
-	return state.WithEvent(r.Context(), r.event("audit.service_route_binding."+change, cf.EventParty{GUID: b.GUID, Type: "service_route_binding"}, space,
-		map[string]any{"route_guid": b.RouteGUID, "service_instance_guid": b.ServiceInstanceGUID}))
+func (r *request) routeBindingEvent(change string, b cf.RouteBinding) cf.AuditEvent {
+	return r.event("audit.service_route_binding."+change, cf.EventParty{GUID: b.GUID, Type: "service_route_binding"}, r.spaceOfRouteBinding(&b),
+		map[string]any{"route_guid": b.RouteGUID, "service_instance_guid": b.ServiceInstanceGUID})
 }

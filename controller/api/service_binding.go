@@ -18,7 +18,7 @@ func (a *API) serviceBindingRoutes() []route {
 		{"PATCH", "/v3/service_credential_bindings/{guid}", auth.ServiceBind, "Change a binding's metadata.", with((*request).binding, updateServiceBinding)},
 		{"DELETE", "/v3/service_credential_bindings/{guid}", auth.ServiceBind, "Unbind (job if the service instance is managed).", with((*request).binding, deleteServiceBinding)},
 		{"GET", "/v3/service_credential_bindings/{guid}/details", auth.ServiceSecrets, "Show a binding's credentials.", with((*request).binding, getServiceBindingDetails)},
-		{"GET", "/v3/service_credential_bindings/{guid}/parameters", auth.ServiceRead, "Show the parameters of a binding, if its broker tells them.", with((*request).binding, getServiceBindingParameters)},
+		{"GET", "/v3/service_credential_bindings/{guid}/parameters", auth.ServiceSecrets, "Show the parameters of a binding, if its broker tells them.", with((*request).binding, getServiceBindingParameters)},
 	}
 }
 
@@ -196,8 +196,8 @@ func createServiceBinding(r *request) (response, error) {
 	if body.Type == cf.BindingKey {
 		return response{}, cf.ErrUnprocessable.With("Service credential bindings of type 'key' are not supported for user-provided service instances.")
 	}
-	if body.Parameters != nil && string(*body.Parameters) != "null" && string(*body.Parameters) != "{}" {
-		return response{}, cf.ErrUnprocessable.With("Binding parameters are not supported for user-provided service instances")
+	if err := noParameters(body.Parameters); err != nil {
+		return response{}, err
 	}
 	a, err := r.appNamed(appGUID, r.action, "App")
 	if err != nil {
@@ -216,6 +216,14 @@ func createServiceBinding(r *request) (response, error) {
 		return response{}, err
 	}
 	return created(presentBinding(r, b))
+}
+
+// noParameters refuses parameters for a binding that no broker makes.
+func noParameters(raw *json.RawMessage) error {
+	if raw != nil && string(*raw) != "null" && string(*raw) != "{}" {
+		return cf.ErrUnprocessable.With("Binding parameters are not supported for user-provided service instances")
+	}
+	return nil
 }
 
 func bindingParty(b cf.ServiceBinding) cf.EventParty {

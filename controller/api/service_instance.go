@@ -26,7 +26,7 @@ func (a *API) serviceInstanceRoutes() []route {
 		{"GET", "/v3/service_instances/{guid}/tunnel", auth.ServiceWrite, "Connect to the server of a data service through a WebSocket. Stackato's own.", with((*request).serviceInstance, tunnelToService)},
 		{"GET", "/v3/service_instances/{guid}/relationships/shared_spaces", auth.ServiceRead, "List the other spaces that can bind a service instance.", with((*request).serviceInstance, listServiceSpaces)},
 		{"POST", "/v3/service_instances/{guid}/relationships/shared_spaces", auth.ServiceWrite, "Share a managed service instance with spaces.", with((*request).serviceInstance, shareServiceInstance)},
-		{"DELETE", "/v3/service_instances/{guid}/relationships/shared_spaces/{space}", auth.ServiceWrite, "Stop sharing a service instance with a space.", with((*request).serviceInstance, unshareServiceInstance)},
+		{"DELETE", "/v3/service_instances/{guid}/relationships/shared_spaces/{space}", auth.ServiceWrite, "Stop sharing a service instance with a space, and unbind the apps there.", with((*request).serviceInstance, unshareServiceInstance)},
 		{"GET", "/v3/service_instances/{guid}/relationships/shared_spaces/usage_summary", auth.ServiceRead, "Count the apps of other spaces that are bound.", with((*request).serviceInstance, listServiceSharing)},
 	}
 }

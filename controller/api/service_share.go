@@ -1,6 +1,10 @@
 package api
 
 import (
+	"context"
+	"slices"
+	"time"
+
 	"github.com/stackato/stackato/controller/auth"
 	"github.com/stackato/stackato/controller/cf"
 	"github.com/stackato/stackato/controller/state"
@@ -44,11 +48,37 @@ func shareServiceInstance(r *request, i cf.ServiceInstance) (response, error) {
 
 func unshareServiceInstance(r *request, i cf.ServiceInstance) (response, error) {
 	space := r.PathValue("space")
+	if slices.Contains(i.SharedSpaces, space) {
+		if err := r.unbindShare(i, space); err != nil {
+			return response{}, err
+		}
+	}
 	e := r.event("audit.service_instance.unshare", serviceParty(i), i.SpaceGUID, map[string]any{"target_space_guid": space})
 	if _, err := state.ShareServiceInstance.Do(state.WithEvent(r.Context(), e), r.store(), state.ServiceSharing{GUID: i.GUID, Remove: space, At: r.now}); err != nil {
 		return response{}, err
 	}
 	return noContent()
+}
+
+// unbindWithin is how long the end of a share waits for the broker: this call has no job.
+const unbindWithin = 30 * time.Second
+
+// unbindShare ends the bindings of a space's apps to an instance that is shared with it.
+func (r *request) unbindShare(i cf.ServiceInstance, space string) error {
+	ctx, cancel := context.WithTimeout(r.Context(), unbindWithin)
+	defer cancel()
+	for v := r.view; ; v = r.store().Local() {
+		bound := v.BrokeredOfShare(i.GUID, space)
+		if len(bound) == 0 {
+			return nil
+		}
+		if err := r.store().Release(r.Context(), bound, r.now, r.api.NewGUID, r.now); err != nil {
+			return err
+		}
+		if r.store().Await(ctx, func(v *state.View) bool { return !v.Releasing(v.BrokeredOfShare(i.GUID, space)) }) != nil || ctx.Err() != nil {
+			return cf.ErrUnprocessable.With("The service broker is still unbinding the apps of that space from %s. Unshare it again when that is done.", i.Name)
+		}
+	}
 }
 
 func listServiceSharing(r *request, i cf.ServiceInstance) (response, error) {
@@ -58,13 +88,7 @@ func listServiceSharing(r *request, i cf.ServiceInstance) (response, error) {
 	}
 	out := []usage{}
 	for _, space := range i.SharedSpaces {
-		u := usage{Space: relationData{space}}
-		for _, b := range r.view.ServiceBindingsOfInstance(i.GUID) {
-			if a, _ := r.view.App(b.AppGUID); a.SpaceGUID == space {
-				u.BoundApps++
-			}
-		}
-		out = append(out, u)
+		out = append(out, usage{relationData{space}, len(r.view.BrokeredOfShare(i.GUID, space))})
 	}
 	return ok(map[string]any{"usage_summary": out})
 }

@@ -6,7 +6,7 @@ import "time"
 const (
 	OfBroker   = "service_broker"
 	OfInstance = "service_instance"
-	OfBinding  = "service_binding"
+	OfBinding  = "service_binding" // of an app, a key or a route
 )
 
 // Types of service operations.

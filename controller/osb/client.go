@@ -6,6 +6,7 @@ package osb
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -167,12 +168,17 @@ func (c *Client) do(ctx context.Context, b Broker, in call) (answer, *brokerErro
 func unreached(b Broker, err error) *brokerError {
 	var dial *net.OpError
 	var timeout net.Error
+	var certificate *tls.CertificateVerificationError
 	switch {
 	case errors.Is(err, errForbidden):
 		return &brokerError{shown: cf.ErrUnprocessable.With("The service broker %s cannot be at %s: %v", b.Name, b.URL, errForbidden)}
 	case errors.As(err, &dial) && dial.Op == "dial":
 		return &brokerError{shown: refusal(http.StatusBadGateway, 10001, "CF-ServiceBrokerApiUnreachable",
 			"The service broker %s could not be reached at %s: %v", b.Name, b.URL, dial.Err)}
+	case errors.As(err, &certificate): // no request was sent
+		return &brokerError{shown: refusal(http.StatusBadGateway, 10001, "CF-ServiceBrokerApiUnreachable",
+			"The certificate of the service broker %s at %s is not trusted: %v. Give the broker one for that name, or add its authority to the controllers' machines.",
+			b.Name, b.URL, certificate.Err)}
 	case errors.As(err, &timeout) && timeout.Timeout():
 		return &brokerError{refusal(http.StatusGatewayTimeout, 10001, "CF-ServiceBrokerApiTimeout",
 			"The request to the service broker %s timed out: %s", b.Name, b.URL), true}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/stackato/stackato/controller/cf"
@@ -66,6 +67,9 @@ func (r *run) succeeded(ctx context.Context, t task, a answer) error {
 		}
 		return r.end(ctx, t.op, state.ServiceEnd{DashboardURL: said.Dashboard})
 	}
+	if _, found := t.view.RouteBinding(t.op.GUID); found {
+		return r.routeBound(ctx, t, a)
+	}
 	var said struct {
 		Credentials json.RawMessage `json:"credentials"`
 		Drain       string          `json:"syslog_drain_url"`
@@ -97,6 +101,24 @@ func (r *run) succeeded(ctx context.Context, t task, a answer) error {
 	}
 	end.SyslogDrainURL, end.Logins = urls[0], logins
 	return r.end(ctx, t.op, end)
+}
+
+// routeBound keeps where a route service wants the requests of a route. It may name no place.
+func (r *run) routeBound(ctx context.Context, t task, a answer) error {
+	var said struct {
+		URL string `json:"route_service_url"`
+	}
+	if fail := a.read(t.broker, &said); fail != nil {
+		return r.fail(ctx, t.op, fail)
+	}
+	if said.URL != "" && (!strings.HasPrefix(said.URL, "https://") || len(said.URL) > 2048) {
+		return r.fail(ctx, t.op, &brokerError{badAnswer(t.broker, "route_service_url is not an https URL of at most 2048 bytes"), true})
+	}
+	urls, logins, err := state.SealLogins(r.Sealer, t.op.GUID, nil, said.URL)
+	if err != nil {
+		return err
+	}
+	return r.end(ctx, t.op, state.ServiceEnd{RouteServiceURL: urls[0], Logins: logins})
 }
 
 // maxCredentials is the bound of user-provided ones, too.
@@ -158,9 +180,24 @@ func (r *run) fetched(ctx context.Context, t task, description string) error {
 
 // cleaned is what follows when a broker was asked to remove what may be left of
 // a failed creation. It is asked until it says that there is nothing.
-func (r *run) cleaned(ctx context.Context, op cf.ServiceOperation, a answer, fail *brokerError) (time.Duration, error) {
-	if fail == nil && (a.status == http.StatusOK || a.status == http.StatusGone || a.status == http.StatusAccepted) {
-		return 0, r.end(ctx, op, state.ServiceEnd{})
+func (r *run) cleaned(ctx context.Context, t task, a answer, fail *brokerError) (time.Duration, error) {
+	var said struct {
+		Operation string `json:"operation"`
+		State     string `json:"state"`
+	}
+	gone := fail == nil && (a.status == http.StatusOK || a.status == http.StatusGone)
+	if fail == nil && a.status == http.StatusAccepted && a.read(t.broker, &said) == nil {
+		// One poll: unless that ends it the request is repeated, which the specification allows.
+		r.pause(ctx, t.op, a.after)
+		t.op.Polling, t.op.Token = true, said.Operation
+		last, fail, err := r.ask(ctx, t)
+		if err != nil {
+			return 0, err
+		}
+		gone = fail == nil && (last.status == http.StatusGone || last.read(t.broker, &said) == nil && said.State == cf.OperationSucceeded)
+	}
+	if gone {
+		return 0, r.end(ctx, t.op, state.ServiceEnd{})
 	}
 	return a.after, nil
 }

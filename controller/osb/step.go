@@ -45,29 +45,35 @@ func (r *run) step(ctx context.Context, v *state.View, op cf.ServiceOperation, t
 			return 0, err
 		}
 	}
-	in, err := r.request(t)
+	a, fail, err := r.ask(ctx, t)
 	if err != nil {
 		return 0, err
-	}
-	leave, err := r.enter(ctx, row.GUID)
-	if err != nil {
-		return 0, err
-	}
-	a, fail := r.Client.do(ctx, t.broker, in)
-	leave()
-	if ctx.Err() != nil {
-		return 0, ctx.Err() // the next Primary asks again
 	}
 	if a.after == 0 {
 		a.after = r.Pace(tries)
 	}
 	switch {
 	case op.Orphan():
-		return r.cleaned(ctx, op, a, fail)
+		return r.cleaned(ctx, t, a, fail)
 	case op.Polling:
 		return r.polled(ctx, t, a, fail)
 	}
 	return r.asked(ctx, t, a, fail)
+}
+
+// ask sends the next request of a task. err is none of the broker's; after the end of ctx the next Primary asks again.
+func (r *run) ask(ctx context.Context, t task) (a answer, fail *brokerError, err error) {
+	in, err := r.request(t)
+	if err != nil {
+		return a, nil, err
+	}
+	leave, err := r.enter(ctx, t.offering.BrokerGUID)
+	if err != nil {
+		return a, nil, err
+	}
+	defer leave()
+	a, fail = r.Client.do(ctx, t.broker, in)
+	return a, fail, ctx.Err()
 }
 
 func (r *run) end(ctx context.Context, op cf.ServiceOperation, e state.ServiceEnd) error {
@@ -156,6 +162,9 @@ func (r *run) request(t task) (call, error) {
 			a, _ := t.view.App(b.AppGUID)
 			body["app_guid"] = b.AppGUID
 			resource["app_guid"], resource["space_guid"] = b.AppGUID, a.SpaceGUID
+		}
+		if b, found := t.view.RouteBinding(t.op.GUID); found {
+			resource["route"] = t.view.RouteOfBinding(b)
 		}
 		body["bind_resource"] = resource
 	case t.op.Type == cf.OperationCreate:

@@ -251,7 +251,7 @@ var DeleteRoute = noResult(newAudited("cf.route.delete", 1, func(tx *Tx, in Targ
 
 func removeRoute(tx *Tx, guid string) {
 	destinations.remove(tx, "route", guid)
-	routeBindings.remove(tx, "route", guid)
+	removeBindingOfRoute(tx, guid)
 	routes.remove(tx, "id", guid)
 }
 

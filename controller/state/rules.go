@@ -21,9 +21,11 @@ import (
 // deployments that have ended keep none.
 const ruleBounds = 1
 
-// newestRule is the one that cf.rules.adopt v1 adopts. The next rule is adopted
-// by v2 of the command.
-const newestRule = ruleBounds
+// ruleSharedNames (2) makes the name of a shared service instance unique in every space that sees it.
+const ruleSharedNames = 2
+
+// newestRule is the last of them. Version N of cf.rules.adopt adopts rule N and those before it.
+const newestRule = ruleSharedNames
 
 // rules is the only row of its table.
 type rules struct {
@@ -35,17 +37,24 @@ var rulesTable = newTable[rules]("cf_rules",
 	&memdb.IndexSchema{Name: "id", Unique: true, Indexer: &memdb.StringFieldIndex{Field: "Key"}})
 
 // follows reports whether a rule has been adopted.
-func (tx *Tx) follows(rule int) bool { //nolint:unparam // others come
+func (tx *Tx) follows(rule int) bool {
 	r, _ := rulesTable.get(tx, "id", "rules")
 	return r.Newest >= rule
 }
 
-var adoptRules = newCommand("cf.rules.adopt", 1, func(tx *Tx, _ none) (none, error) {
-	if !tx.follows(ruleBounds) {
-		rulesTable.put(tx, rules{"rules", ruleBounds})
+var (
+	_          = newCommand("cf.rules.adopt", ruleBounds, adopt(ruleBounds)) // logs may hold it
+	adoptRules = newCommand("cf.rules.adopt", newestRule, adopt(newestRule))
+)
+
+func adopt(rule int) func(*Tx, none) (none, error) {
+	return func(tx *Tx, _ none) (none, error) {
+		if !tx.follows(rule) {
+			rulesTable.put(tx, rules{"rules", rule})
+		}
+		return none{}, nil
 	}
-	return none{}, nil
-})
+}
 
 // AdoptRules lets the newest rules hold. The Primary calls it now and then:
 // while some controller runs a version that does not know them, nothing

@@ -101,7 +101,7 @@ func checkAppBinding(tx *Tx, i cf.ServiceInstance, in cf.ServiceBinding) error {
 	}
 	for _, b := range serviceBindingsOfApp(tx, in.AppGUID) {
 		same := b.ServiceInstanceGUID == in.ServiceInstanceGUID
-		if !same && (in.Name == "" || b.Name != in.Name) || forgotten(tx, b) {
+		if !same && (in.Name == "" || b.Name != in.Name) || forgotten(tx, b.GUID) {
 			continue
 		}
 		if same {

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/go-memdb"
@@ -53,13 +55,39 @@ var CreateServiceInstance = noResult(newAudited("cf.service_instance.create", 1,
 // checkInstance refuses a new instance whose name is taken, or that the quotas
 // have no room for.
 func checkInstance(tx *Tx, in cf.ServiceInstance) error {
-	if serviceInstances.has(tx, "name", in.SpaceGUID, in.Name) {
-		return cf.ErrUnprocessable.With("The service instance name is taken: %s", in.Name)
+	if serviceInstances.has(tx, "id", in.GUID) {
+		return errInstanceName(in.Name)
+	}
+	if err := checkInstanceName(tx, in, in.Name); err != nil {
+		return err
 	}
 	if !spaces.has(tx, "id", in.SpaceGUID) {
 		return cf.ErrUnprocessable.With("Invalid space. Ensure that the space exists and you have access to it.")
 	}
 	return checkServiceQuota(tx, in.SpaceGUID)
+}
+
+func errInstanceName(name string) error {
+	return cf.ErrUnprocessable.With("The service instance name is taken: %s", name)
+}
+
+// checkInstanceName refuses a name that another instance has in a space that sees i. Clients find
+// instances by name, so an app could be bound to the wrong one.
+func checkInstanceName(tx *Tx, i cf.ServiceInstance, name string) error {
+	if other, taken := serviceInstances.get(tx, "name", i.SpaceGUID, name); taken && other.GUID != i.GUID {
+		return errInstanceName(name)
+	}
+	if !tx.follows(ruleSharedNames) {
+		return nil
+	}
+	others := serviceInstances.list(tx, "shared", i.SpaceGUID)
+	for _, space := range i.SharedSpaces {
+		others = append(others, serviceInstancesIn(tx, space)...)
+	}
+	if slices.ContainsFunc(others, func(o cf.ServiceInstance) bool { return o.GUID != i.GUID && strings.EqualFold(o.Name, name) }) {
+		return errInstanceName(name)
+	}
+	return nil
 }
 
 // ServiceInstanceUpdate changes what is not nil.
@@ -85,8 +113,8 @@ var UpdateServiceInstance = newAudited("cf.service_instance.update", 1, func(tx 
 	}
 	was := i.Name
 	if in.Name != nil {
-		if other, taken := serviceInstances.get(tx, "name", i.SpaceGUID, *in.Name); taken && other.GUID != i.GUID {
-			return i, cf.ErrUnprocessable.With("The service instance name is taken: %s", *in.Name)
+		if err := checkInstanceName(tx, i, *in.Name); err != nil {
+			return i, err
 		}
 		i.Name = *in.Name
 	}

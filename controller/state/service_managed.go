@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/stackato/stackato/controller/cf"
@@ -55,8 +56,8 @@ func checkManagedInstance(tx *Tx, op cf.ServiceOperation) (planGUID string, err 
 		return i.PlanGUID, nil
 	}
 	if op.Change.Name != "" {
-		if other, taken := serviceInstances.get(tx, "name", i.SpaceGUID, op.Change.Name); taken && other.GUID != i.GUID {
-			return "", cf.ErrUnprocessable.With("The service instance name is taken: %s", op.Change.Name)
+		if err := checkInstanceName(tx, i, op.Change.Name); err != nil {
+			return "", err
 		}
 	}
 	if op.Change.PlanGUID != "" && op.Change.PlanGUID != i.PlanGUID {
@@ -85,7 +86,7 @@ func changeManagedInstance(tx *Tx, op cf.ServiceOperation, end ServiceEnd) {
 	set(&i.Tags, op.Change.Tags)
 	if c := op.Change; c.Name != "" {
 		// Somebody may have taken the name meanwhile.
-		if !serviceInstances.has(tx, "name", i.SpaceGUID, c.Name) {
+		if checkInstanceName(tx, i, c.Name) == nil {
 			i.Name = c.Name
 		}
 	}
@@ -104,22 +105,29 @@ func changeManagedInstance(tx *Tx, op cf.ServiceOperation, end ServiceEnd) {
 	}
 }
 
+// bindableInstance returns a managed instance with its plan, if it can be bound now.
+func bindableInstance(tx *Tx, guid string) (i cf.ServiceInstance, p cf.ServicePlan, err error) {
+	i, found := serviceInstances.get(tx, "id", guid)
+	p, _ = servicePlans.get(tx, "id", i.PlanGUID)
+	switch op, _ := serviceOperations.get(tx, "id", guid); {
+	case !found || !i.Managed():
+		err = cf.ErrUnprocessable.With("The service instance could not be found: '%s'", guid)
+	case op.State == cf.OperationInProgress:
+		err = errInstanceBusy(i)
+	case op.State == cf.OperationFailed && op.Type == cf.OperationCreate:
+		err = cf.ErrUnprocessable.With("The service instance %s could not be created: delete it, and create it again.", i.Name)
+	case !p.Bindable:
+		err = cf.ErrUnprocessable.With("Service plan does not allow bindings.")
+	}
+	return i, p, err
+}
+
 // addManagedBinding adds the row of a binding that a broker shall make; it
 // returns the instance's plan.
 func addManagedBinding(tx *Tx, b cf.ServiceBinding) (planGUID string, err error) {
-	i, found := serviceInstances.get(tx, "id", b.ServiceInstanceGUID)
-	if !found || !i.Managed() {
-		return "", cf.ErrUnprocessable.With("The service instance could not be found: '%s'", b.ServiceInstanceGUID)
-	}
-	switch op, _ := serviceOperations.get(tx, "id", i.GUID); {
-	case op.State == cf.OperationInProgress:
-		return "", errInstanceBusy(i)
-	case op.State == cf.OperationFailed && op.Type == cf.OperationCreate:
-		return "", cf.ErrUnprocessable.With("The service instance %s could not be created: delete it, and create it again.", i.Name)
-	}
-	p, _ := servicePlans.get(tx, "id", i.PlanGUID)
-	if !p.Bindable {
-		return "", cf.ErrUnprocessable.With("Service plan does not allow bindings.")
+	i, p, err := bindableInstance(tx, b.ServiceInstanceGUID)
+	if err != nil {
+		return "", err
 	}
 	if b.Type == cf.BindingKey {
 		err = checkKey(tx, i, b)
@@ -135,28 +143,35 @@ func addManagedBinding(tx *Tx, b cf.ServiceBinding) (planGUID string, err error)
 
 // forgotten removes a binding that was never made, so that there can be another
 // one in its place. Its operation stays while the broker may keep something.
-func forgotten(tx *Tx, b cf.ServiceBinding) bool {
-	op, _ := serviceOperations.get(tx, "id", b.GUID)
+func forgotten(tx *Tx, binding string) bool {
+	op, _ := serviceOperations.get(tx, "id", binding)
 	if op.State != cf.OperationFailed || op.Type != cf.OperationCreate {
 		return false
 	}
-	serviceBindings.remove(tx, "id", b.GUID)
+	removeBinding(tx, binding)
 	if op.Open == "" {
-		serviceOperations.remove(tx, "id", b.GUID)
+		serviceOperations.remove(tx, "id", binding)
 	}
 	return true
 }
 
+// instanceOfBinding returns the instance of an app's binding, a key or a route's binding.
+func instanceOfBinding(r reader, guid string) (cf.ServiceInstance, bool) {
+	b, _ := serviceBindings.get(r, "id", guid)
+	route, _ := routeBindings.get(r, "id", guid)
+	return serviceInstances.get(r, "id", cmp.Or(b.ServiceInstanceGUID, route.ServiceInstanceGUID))
+}
+
+func removeBinding(tx *Tx, guid string) {
+	serviceBindings.remove(tx, "id", guid)
+	routeBindings.remove(tx, "id", guid)
+}
+
 func checkKey(tx *Tx, i cf.ServiceInstance, b cf.ServiceBinding) error {
-	keys := 0
 	for _, other := range serviceBindings.list(tx, "instance", i.GUID) {
-		if other.Type != cf.BindingKey {
-			continue
-		}
-		if other.Name == b.Name && !forgotten(tx, other) {
+		if other.Type == cf.BindingKey && other.Name == b.Name && !forgotten(tx, other.GUID) {
 			return cf.ErrUnprocessable.With("The binding name is invalid. Key binding names must be unique. The service instance already has a key binding with name '%s'.", b.Name)
 		}
-		keys++
 	}
 	s, err := getSpace(tx, i.SpaceGUID)
 	if err != nil {
@@ -196,14 +211,18 @@ func keysIn(r reader, spaceGUID string) int {
 
 // changeManagedBinding does in the rows what a broker has done.
 func changeManagedBinding(tx *Tx, op cf.ServiceOperation, end ServiceEnd) {
-	b, found := serviceBindings.get(tx, "id", op.GUID)
-	if !found || op.Type == cf.OperationDelete {
-		serviceBindings.remove(tx, "id", op.GUID)
-		serviceOperations.remove(tx, "id", op.GUID)
-		return
+	if op.Type == cf.OperationDelete {
+		removeBinding(tx, op.GUID)
 	}
-	b.Credentials, b.SyslogDrainURL, b.Logins, b.UpdatedAt = end.Credentials, end.SyslogDrainURL, end.Logins, end.At
-	serviceBindings.put(tx, b)
+	if b, found := serviceBindings.get(tx, "id", op.GUID); found {
+		b.Credentials, b.SyslogDrainURL, b.Logins, b.UpdatedAt = end.Credentials, end.SyslogDrainURL, end.Logins, end.At
+		serviceBindings.put(tx, b)
+	} else if b, found := routeBindings.get(tx, "id", op.GUID); found {
+		b.RouteServiceURL, b.Logins, b.UpdatedAt = end.RouteServiceURL, end.Logins, end.At
+		routeBindings.put(tx, b)
+	} else {
+		serviceOperations.remove(tx, "id", op.GUID)
+	}
 }
 
 // ServiceSharing changes in which other spaces an instance can be bound.

@@ -30,6 +30,8 @@ type ServiceStart struct {
 	Broker    *cf.ServiceBroker   `json:"broker,omitempty"`
 	Instance  *cf.ServiceInstance `json:"instance,omitempty"`
 	Binding   *cf.ServiceBinding  `json:"binding,omitempty"`
+
+	RouteBinding *cf.RouteBinding `json:"route_binding,omitempty" since:"3"`
 }
 
 func busy(code int, title, format string, args ...any) error {
@@ -53,15 +55,17 @@ var BeginServiceOperation = noResult(newAudited("cf.service_operation.begin", 1,
 	case in.Binding != nil:
 		op.InstanceGUID = in.Binding.ServiceInstanceGUID
 		op.PlanGUID, err = addManagedBinding(tx, *in.Binding)
+	case in.RouteBinding != nil:
+		op.InstanceGUID = in.RouteBinding.ServiceInstanceGUID
+		op.PlanGUID, err = addManagedRouteBinding(tx, *in.RouteBinding)
 	case op.Of == cf.OfInstance:
 		op.InstanceGUID = op.GUID
 		op.PlanGUID, err = checkManagedInstance(tx, op)
 	default:
-		b, found := serviceBindings.get(tx, "id", op.GUID)
+		i, found := instanceOfBinding(tx, op.GUID)
 		if !found {
 			return none{}, cf.ErrNotFound.With("Service credential binding not found")
 		}
-		i, _ := serviceInstances.get(tx, "id", b.ServiceInstanceGUID)
 		op.InstanceGUID, op.PlanGUID = i.GUID, i.PlanGUID
 	}
 	if err != nil {
@@ -164,11 +168,12 @@ type ServiceEnd struct {
 	Catalog  *Catalog `json:"catalog,omitempty"` // of a broker
 	// Of a service instance; nil leaves the old one.
 	DashboardURL *string `json:"dashboard_url,omitempty"`
-	// Of a binding, as in cf.ServiceBinding.
-	Credentials    cf.Secret    `json:"credentials,omitempty"`
-	SyslogDrainURL string       `json:"syslog_drain_url,omitempty"`
-	Logins         cf.SecretMap `json:"logins,omitempty"`
-	At             time.Time    `json:"at"`
+	// Of a binding, as in cf.ServiceBinding and cf.RouteBinding.
+	RouteServiceURL string       `json:"route_service_url,omitempty" since:"3"`
+	Credentials     cf.Secret    `json:"credentials,omitempty"`
+	SyslogDrainURL  string       `json:"syslog_drain_url,omitempty"`
+	Logins          cf.SecretMap `json:"logins,omitempty"`
+	At              time.Time    `json:"at"`
 }
 
 // EndServiceOperation ends an operation, or says that a broker has removed what
@@ -180,7 +185,7 @@ var EndServiceOperation = noResult(newCommand("cf.service_operation.end", 1, fun
 	}
 	if op.Orphan() { // the broker has removed it
 		op.Open = ""
-		if serviceBindings.has(tx, "id", op.GUID) || serviceInstances.has(tx, "id", op.GUID) {
+		if _, bound := instanceOfBinding(tx, op.GUID); bound || serviceInstances.has(tx, "id", op.GUID) {
 			serviceOperations.put(tx, op)
 		} else {
 			serviceOperations.remove(tx, "id", op.GUID)

@@ -21,7 +21,20 @@ func (v *View) BrokeredOfInstance(guid string) []Brokered {
 	for b := range serviceBindings.refs(v, "instance", guid) {
 		out = append(out, Brokered{cf.OfBinding, b.GUID})
 	}
+	for b := range routeBindings.refs(v, "instance", guid) {
+		out = append(out, Brokered{cf.OfBinding, b.GUID})
+	}
 	return out[:min(len(out), mostBrokered)]
+}
+
+// BrokeredOfShare returns the bindings of a space's apps to an instance that is shared with it.
+func (v *View) BrokeredOfShare(instance, space string) (out []Brokered) {
+	for b := range serviceBindings.refs(v, "instance", instance) {
+		if a, _ := v.App(b.AppGUID); a.SpaceGUID == space {
+			out = append(out, Brokered{cf.OfBinding, b.GUID})
+		}
+	}
+	return out
 }
 
 // BrokeredOfApp returns the app's bindings to managed service instances.
@@ -106,12 +119,15 @@ func (s *Store) Release(ctx context.Context, what []Brokered, since time.Time, n
 }
 
 func (v *View) nameOf(what Brokered) string {
-	b, bound := v.ServiceBinding(what.GUID)
+	i, bound := instanceOfBinding(v, what.GUID)
 	if !bound {
-		i, _ := v.ServiceInstance(what.GUID)
+		i, _ = v.ServiceInstance(what.GUID)
 		return "The service instance " + i.Name
 	}
-	i, _ := v.ServiceInstance(b.ServiceInstanceGUID)
+	if b, found := v.RouteBinding(what.GUID); found {
+		return "The binding of the route " + v.RouteOfBinding(b) + " to the service instance " + i.Name
+	}
+	b, _ := v.ServiceBinding(what.GUID)
 	if b.Type == cf.BindingKey {
 		return "The key " + b.Name + " of the service instance " + i.Name
 	}

@@ -22,8 +22,8 @@ const (
 	Password = "broker-password"
 )
 
-// Broker offers the service "postgres" with the plans "small" and "large". It is
-// safe for concurrent use.
+// Broker offers the service "postgres" with the plans "small" and "large", and what
+// [Broker.Change] makes of it. It is safe for concurrent use.
 type Broker struct {
 	*httptest.Server
 	mu        sync.Mutex
@@ -32,6 +32,7 @@ type Broker struct {
 	async     bool
 	answer    func(w http.ResponseWriter, r *http.Request) bool
 	calls     []string
+	change    func(*domain.Service)
 }
 
 // New starts a broker that ends with the test.
@@ -57,6 +58,13 @@ func (b *Broker) Misbehave(f func(w http.ResponseWriter, r *http.Request) bool) 
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.answer = f
+}
+
+// Change has f edit the service whenever the catalog is read.
+func (b *Broker) Change(f func(*domain.Service)) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.change = f
 }
 
 // Slow lets the broker begin its work only, until it is called with false.
@@ -93,14 +101,20 @@ func (b *Broker) Services(context.Context) ([]domain.Service, error) {
 	schema := &domain.ServiceSchemas{Instance: domain.ServiceInstanceSchema{Create: domain.Schema{Parameters: map[string]any{
 		"type": "object", "additionalProperties": false, "properties": map[string]any{"size": map[string]any{"type": "integer"}},
 	}}}}
-	return []domain.Service{{
+	s := domain.Service{
 		ID: "postgres-id", Name: "postgres", Description: "A database", Bindable: true, PlanUpdatable: true, Tags: []string{"sql"},
 		InstancesRetrievable: true, BindingsRetrievable: true, Metadata: &domain.ServiceMetadata{Shareable: &yes},
 		Plans: []domain.ServicePlan{
 			{ID: "small-id", Name: "small", Description: "1 GB", Free: &yes, Schemas: schema, MaintenanceInfo: &domain.MaintenanceInfo{Version: "1.0.0"}},
 			{ID: "large-id", Name: "large", Description: "10 GB", Free: &yes},
 		},
-	}}, nil
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.change != nil {
+		b.change(&s)
+	}
+	return []domain.Service{s}, nil
 }
 
 // Provision implements domain.ServiceBroker.
@@ -135,7 +149,7 @@ func (b *Broker) Update(_ context.Context, id string, d domain.UpdateDetails, _ 
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	i := b.instances[id]
-	i.PlanID, i.RawParameters = d.PlanID, d.RawParameters
+	i.PlanID, i.RawParameters, i.MaintenanceInfo = d.PlanID, d.RawParameters, d.MaintenanceInfo
 	b.instances[id] = i
 	return domain.UpdateServiceSpec{IsAsync: b.async, OperationData: "update"}, nil
 }
@@ -158,6 +172,14 @@ func credentials(id string) map[string]string {
 	return map[string]string{"uri": "postgres://" + id + ":secret@db.example.com/" + id, "password": "secret-of-" + id}
 }
 
+// proxy is the route service of a binding, "" if no route is bound.
+func proxy(d domain.BindDetails) string {
+	if d.BindResource == nil || d.BindResource.Route == "" {
+		return ""
+	}
+	return "https://user:secret-of-proxy@proxy.example.com/" + d.BindResource.Route
+}
+
 // Bind implements domain.ServiceBroker.
 func (b *Broker) Bind(_ context.Context, _, id string, d domain.BindDetails, _ bool) (domain.Binding, error) {
 	b.mu.Lock()
@@ -166,7 +188,7 @@ func (b *Broker) Bind(_ context.Context, _, id string, d domain.BindDetails, _ b
 	if b.async {
 		return domain.Binding{IsAsync: true, OperationData: "bind"}, nil
 	}
-	return domain.Binding{Credentials: credentials(id)}, nil
+	return domain.Binding{Credentials: credentials(id), RouteServiceURL: proxy(d)}, nil
 }
 
 // Unbind implements domain.ServiceBroker.
@@ -182,7 +204,8 @@ func (b *Broker) Unbind(_ context.Context, _, id string, _ domain.UnbindDetails,
 
 // GetBinding implements domain.ServiceBroker.
 func (b *Broker) GetBinding(_ context.Context, _, id string, _ domain.FetchBindingDetails) (domain.GetBindingSpec, error) {
-	return domain.GetBindingSpec{Credentials: credentials(id)}, nil
+	d := b.Bindings()[id]
+	return domain.GetBindingSpec{Credentials: credentials(id), RouteServiceURL: proxy(d), Parameters: d.RawParameters}, nil
 }
 
 // LastBindingOperation implements domain.ServiceBroker.
