@@ -23,18 +23,35 @@ const (
 	maxAWSAnswer = 4 << 20 // bytes
 )
 
+// logIn finds the machine's own credentials.
+func logIn(ctx context.Context, options ...func(*config.LoadOptions) error) (aws.Config, aws.Credentials, error) {
+	cfg, err := config.LoadDefaultConfig(ctx, options...)
+	if err != nil {
+		return cfg, aws.Credentials{}, err
+	}
+	credentials, err := cfg.Credentials.Retrieve(ctx)
+	if err != nil {
+		err = fmt.Errorf("%w; does the machine have an instance profile?", err)
+	}
+	return cfg, credentials, err
+}
+
+// Keys returns the machine's own credentials as variables for clients of AWS. Those of an instance profile expire after some hours.
+func Keys(ctx context.Context) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, awsTimeout)
+	defer cancel()
+	_, c, err := logIn(ctx)
+	return []string{"AWS_ACCESS_KEY_ID=" + c.AccessKeyID, "AWS_SECRET_ACCESS_KEY=" + c.SecretAccessKey, "AWS_SESSION_TOKEN=" + c.SessionToken}, err
+}
+
 // AWS makes one call of a service of AWS, with the machine's own credentials, and returns the
 // answer. region "" is the machine's. A dozen calls are no reason for a module for each service.
 func AWS(ctx context.Context, region, service string, header http.Header, body []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, awsTimeout)
 	defer cancel()
-	cfg, err := config.LoadDefaultConfig(ctx, config.WithEC2IMDSRegion(), config.WithRegion(region))
+	cfg, credentials, err := logIn(ctx, config.WithEC2IMDSRegion(), config.WithRegion(region))
 	if err != nil {
 		return nil, err
-	}
-	credentials, err := cfg.Credentials.Retrieve(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("%w; does the machine have an instance profile?", err)
 	}
 	endpoint := cmp.Or(aws.ToString(cfg.BaseEndpoint), fmt.Sprintf("https://%s.%s.amazonaws.com", service, cfg.Region))
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, endpoint+"/", bytes.NewReader(body))

@@ -29,7 +29,11 @@ func (d downloads) start(ctx context.Context, _ rpc.Caller, req *dataservice.Dow
 	if err != nil {
 		return nil, nil, err
 	}
-	script := fence.Script{Text: exports(req.Env) + req.Program, Image: req.Image, UID: req.UID}
+	env, err := withMachineKeys(ctx, req.Env)
+	if err != nil {
+		return nil, nil, err
+	}
+	script := fence.Script{Text: exports(env) + req.Program, Image: req.Image, UID: req.UID}
 	if req.Local {
 		script.Data = filepath.Join(dir, "data")
 	}

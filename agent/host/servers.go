@@ -9,10 +9,12 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"golang.org/x/sync/semaphore"
 
+	"github.com/stackato/stackato/agent/discover"
 	"github.com/stackato/stackato/agent/fence"
 	"github.com/stackato/stackato/agent/fence/volume"
 	"github.com/stackato/stackato/agent/platform"
@@ -66,6 +68,9 @@ func (d Servers) data(s dataservice.Server) string {
 func (d Servers) Put(ctx context.Context, s dataservice.Server) error {
 	dir, err := d.path(s.Role, s.ID)
 	if err != nil {
+		return err
+	}
+	if s.Env, err = withMachineKeys(ctx, s.Env); err != nil {
 		return err
 	}
 	data, config := filepath.Join(dir, "data"), filepath.Join(dir, "config")
@@ -122,6 +127,19 @@ func (d Servers) List(role string) []dataservice.Server {
 		}
 	}
 	return out
+}
+
+// withMachineKeys replaces [dataservice.MachineKeys] in an environment.
+func withMachineKeys(ctx context.Context, env []string) ([]string, error) {
+	i := slices.Index(env, dataservice.MachineKeys)
+	if i < 0 {
+		return env, nil
+	}
+	keys, err := discover.Keys(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("this node has no credentials for the bucket of backups, and cloud/blobs_key is not set: %w", err)
+	}
+	return slices.Concat(env[:i], keys, env[i+1:]), nil
 }
 
 // exports writes an environment for a shell to read.

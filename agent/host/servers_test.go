@@ -2,6 +2,9 @@ package host
 
 import (
 	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -49,5 +52,40 @@ func TestServers(t *testing.T) {
 		if err := d.Remove(t.Context(), dataservice.Removal{ID: id, Role: "redis"}); !errors.Is(err, rpcerr.Invalid) {
 			t.Errorf("remove %q: %v", id, err)
 		}
+	}
+}
+
+// TestMachineKeys: a backup to S3 gets the credentials of the instance profile of the node that runs it.
+func TestMachineKeys(t *testing.T) {
+	metadata := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("X-Aws-Ec2-Metadata-Token-Ttl-Seconds", "60")
+		text := "data-node" // the token of the session, and the name of the role
+		if strings.HasSuffix(r.URL.Path, "/security-credentials/data-node") {
+			text = `{"Code": "Success", "AccessKeyId": "id", "SecretAccessKey": "secret", "Token": "token", "Expiration": "2999-01-01T00:00:00Z"}`
+		}
+		_, _ = io.WriteString(w, text)
+	}))
+	defer metadata.Close()
+	for name, value := range map[string]string{
+		"AWS_EC2_METADATA_SERVICE_ENDPOINT": metadata.URL, "AWS_EC2_METADATA_DISABLED": "false",
+		"AWS_ACCESS_KEY_ID": "", "AWS_PROFILE": "", "AWS_SHARED_CREDENTIALS_FILE": os.DevNull, "AWS_CONFIG_FILE": os.DevNull,
+	} {
+		t.Setenv(name, value)
+	}
+	d := Servers(t.TempDir())
+	s := dataservice.Server{ID: "a1", Role: "backups", UID: os.Getuid(), Env: []string{"A=1", dataservice.MachineKeys, "B=2"}}
+	if err := d.Put(t.Context(), s); err != nil {
+		t.Fatal(err)
+	}
+	env := d.variables(s.Role, s.ID)
+	for name, want := range map[string]string{"A": "1", "AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "secret", "AWS_SESSION_TOKEN": "token", "B": "2"} {
+		if got := env(name); got != want {
+			t.Errorf("%s is %q, want %q", name, got, want)
+		}
+	}
+
+	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	if err := d.Put(t.Context(), s); err == nil || !strings.Contains(err.Error(), "cloud/blobs_key") {
+		t.Errorf("without an instance profile: %v", err)
 	}
 }

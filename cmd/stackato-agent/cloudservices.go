@@ -39,8 +39,8 @@ func (c *cloud) backupStore(instance string) (string, []string, error) {
 	if err != nil || stores.New == nil {
 		return "", nil, err
 	}
-	url, env, err := stores.New.Repository("backups/" + instance)
-	return "s3:" + url, env, err
+	url, env := stores.New.Repository("backups/" + instance)
+	return "s3:" + url, env, nil
 }
 
 // engines are the data services with the plans of the settings.

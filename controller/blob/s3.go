@@ -15,6 +15,8 @@ import (
 	"github.com/google/uuid"
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/stackato/stackato/wire/dataservice"
 )
 
 // ErrStore means that an S3 store refused or did not answer: whether it has the
@@ -39,7 +41,6 @@ type S3 struct {
 	cfg       S3Config
 	core      minio.Core
 	transport *http.Transport
-	logins    *credentials.Credentials
 }
 
 const (
@@ -71,24 +72,17 @@ func NewS3(cfg S3Config) (*S3, error) {
 		return nil, err
 	}
 	core.SetS3EnableDualstack(false) // gateway endpoints of a VPC may not know it
-	return &S3{cfg, *core, transport, keys}, nil
+	return &S3{cfg, *core, transport}, nil
 }
 
 // Repository returns where a program other than this one keeps what is no blob, as the
-// URL of a folder, and the variables by which S3 clients find their keys. Those of a
-// machine's role end after some hours.
-func (s *S3) Repository(folder string) (url string, env []string, err error) {
-	v, err := s.logins.GetWithContext(s.core.CredContext())
-	if err != nil {
-		return "", nil, storeError(err)
+// URL of a folder, and the variables by which S3 clients find their keys. It never returns the keys of this machine's role.
+func (s *S3) Repository(folder string) (url string, env []string) {
+	env = []string{dataservice.MachineKeys}
+	if s.cfg.AccessKey != "" {
+		env = []string{"AWS_ACCESS_KEY_ID=" + s.cfg.AccessKey, "AWS_SECRET_ACCESS_KEY=" + s.cfg.SecretKey}
 	}
-	env = []string{
-		"AWS_ACCESS_KEY_ID=" + v.AccessKeyID, "AWS_SECRET_ACCESS_KEY=" + v.SecretAccessKey, "AWS_DEFAULT_REGION=" + cmp.Or(s.cfg.Region, "us-east-1"),
-	}
-	if v.SessionToken != "" {
-		env = append(env, "AWS_SESSION_TOKEN="+v.SessionToken)
-	}
-	return s.core.EndpointURL().JoinPath(s.cfg.Bucket, s.cfg.Prefix, folder).String(), env, nil
+	return s.core.EndpointURL().JoinPath(s.cfg.Bucket, s.cfg.Prefix, folder).String(), append(env, "AWS_DEFAULT_REGION="+cmp.Or(s.cfg.Region, "us-east-1"))
 }
 
 // id names the place among the peers of a [Cluster].

@@ -19,6 +19,8 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/stackato/stackato/test/moto"
+	"github.com/stackato/stackato/test/seaweedfs"
+	"github.com/stackato/stackato/wire/dataservice"
 )
 
 // s3Server is a store, and a way to it that can be disturbed.
@@ -28,15 +30,10 @@ type s3Server struct {
 	disturb atomic.Value // func(http.ResponseWriter, *http.Request) bool: whether it has answered
 }
 
-// startS3 runs moto, or uses the server that STACKATO_TEST_S3 names:
-// http://ACCESS_KEY:SECRET_KEY@HOST:PORT.
-func startS3(t *testing.T) *s3Server {
+// newS3Server uses the server at http://[ACCESS_KEY:SECRET_KEY@]HOST:PORT.
+func newS3Server(t *testing.T, address string) *s3Server {
 	t.Helper()
-	s := &s3Server{key: url.UserPassword("test", "test")}
-	address := os.Getenv("STACKATO_TEST_S3")
-	if address == "" {
-		address = moto.Start(t)
-	}
+	s := &s3Server{key: url.UserPassword(seaweedfs.AccessKey, seaweedfs.SecretKey)} // moto takes any
 	server, err := url.Parse(address)
 	if err != nil {
 		t.Fatal(err)
@@ -111,7 +108,16 @@ func held(t *testing.T, d *Dir) (n int) {
 func always(string) bool { return true }
 
 func TestS3(t *testing.T) {
-	s := startS3(t)
+	if address := os.Getenv("STACKATO_TEST_S3"); address != "" {
+		testS3(t, newS3Server(t, address))
+		return
+	}
+	t.Run("moto", func(t *testing.T) { testS3(t, newS3Server(t, moto.Start(t))) })
+	t.Run("SeaweedFS", func(t *testing.T) { testS3(t, newS3Server(t, seaweedfs.Start(t))) })
+}
+
+func testS3(t *testing.T, s *s3Server) {
+	t.Helper()
 	for name, test := range map[string]func(*testing.T, *s3Server){
 		"two controllers": s3TwoControllers, "moves": s3Moves, "sweep": s3Sweep, "disturbed": s3Disturbed,
 	} {
@@ -119,6 +125,22 @@ func TestS3(t *testing.T) {
 			s.disturb.Store(func(http.ResponseWriter, *http.Request) bool { return false })
 			test(t, s)
 		})
+	}
+}
+
+// TestRepositoryKeys: other nodes get the keys that were set for the store, and never those of the controller's machine.
+func TestRepositoryKeys(t *testing.T) {
+	t.Setenv("AWS_ACCESS_KEY_ID", "controller")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "controller")
+	for key, want := range map[string]string{"": dataservice.MachineKeys, "set": "AWS_ACCESS_KEY_ID=set AWS_SECRET_ACCESS_KEY=set"} {
+		s, err := NewS3(S3Config{Region: "eu-west-1", Bucket: "blobs", Prefix: "c/", AccessKey: key, SecretKey: key})
+		if err != nil {
+			t.Fatal(err)
+		}
+		url, env := s.Repository("backups/db")
+		if url != "https://s3.eu-west-1.amazonaws.com/blobs/c/backups/db" || strings.Join(env, " ") != want+" AWS_DEFAULT_REGION=eu-west-1" {
+			t.Errorf("key %q: %s, %q", key, url, env)
+		}
 	}
 }
 

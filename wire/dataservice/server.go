@@ -33,6 +33,10 @@ type Server struct {
 	HasData bool `json:"has_data"`
 }
 
+// MachineKeys is an entry of an environment that the node replaces by the AWS credentials of its own machine. Those of a controller's
+// machine must not leave it: they can read the join tokens of all roles.
+const MachineKeys = "AWS_ACCESS_KEY_ID=of-this-machine"
+
 // AnyNode is address:port for a port of all nodes. It is for servers of a group: their
 // ports are nobody else's, and they may move.
 func AnyNode(port int) string { return "0.0.0.0:" + strconv.Itoa(port) }

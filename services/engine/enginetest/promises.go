@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/stackato/stackato/services/engine"
+	"github.com/stackato/stackato/test/seaweedfs"
 )
 
 // Client is an app that keeps texts under numbers, by the engine's ordinary driver.
@@ -96,8 +97,7 @@ func Run(t *testing.T, c Case) {
 	}
 	if c.Bucket {
 		t.Run("so can a copy in S3", func(t *testing.T) {
-			repository, store := bucket(t)
-			p.copies(t, repository, store)
+			p.copies(t, "s3:"+seaweedfs.Start(t)+"/copies/instance", seaweedfs.Env)
 		})
 	}
 	t.Run("a full instance refuses to grow", p.full)

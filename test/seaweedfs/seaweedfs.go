@@ -1,8 +1,10 @@
-package enginetest
+// Package seaweedfs starts SeaweedFS, a real S3 server, for tests.
+package seaweedfs
 
 import (
 	"context"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -10,18 +12,28 @@ import (
 	"time"
 )
 
-// bucket runs SeaweedFS until the test ends. It returns a repository for restic in its S3, and the variables that open it.
-func bucket(t *testing.T) (repository string, store []string) {
+// The keys that the server takes.
+const AccessKey, SecretKey = "stackato", "secret1234567890"
+
+// Env has the keys as variables.
+var Env = []string{"AWS_ACCESS_KEY_ID=" + AccessKey, "AWS_SECRET_ACCESS_KEY=" + SecretKey}
+
+// Start runs the server until the test ends, and returns its URL. The test is skipped where the program is missing.
+func Start(t *testing.T) string {
 	t.Helper()
 	program, err := exec.LookPath("weed")
 	if err != nil {
-		t.Skip("SeaweedFS plays S3, and is not there: micromamba install -c conda-forge seaweedfs")
+		t.Skip("SeaweedFS is not there: micromamba install -c conda-forge seaweedfs")
 	}
-	store = []string{"AWS_ACCESS_KEY_ID=stackato", "AWS_SECRET_ACCESS_KEY=secret1234567890"}
-	port := freePort(t)
+	l, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	port := l.Addr().(*net.TCPAddr).Port
+	l.Close()
 	cmd := exec.Command(program, "mini", "-dir", t.TempDir(), "-ip", "127.0.0.1", "-ip.bind", "127.0.0.1", //nolint:noctx // ended below, after the test's context
 		"-s3.port", fmt.Sprint(port), "-admin.ui=false", "-webdav=false")
-	cmd.Env = append(os.Environ(), store...)
+	cmd.Env = append(os.Environ(), Env...)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -30,14 +42,15 @@ func bucket(t *testing.T) (repository string, store []string) {
 		_ = cmd.Wait()
 	})
 	address := fmt.Sprintf("http://127.0.0.1:%d", port)
-	ctx := deadline(t, time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
 	for !answers(ctx, address+"/healthz") {
 		if ctx.Err() != nil {
 			t.Fatal("SeaweedFS does not answer")
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
-	return "s3:" + address + "/copies/instance", store
+	return address
 }
 
 func answers(ctx context.Context, url string) bool {
