@@ -1,4 +1,4 @@
-# Packages and droplets: controllers keep them here and not on their disks.
+# Packages, droplets and the backups of data services.
 
 resource "aws_s3_bucket" "blobs" {
   bucket_prefix = "${var.name}-blobs-"

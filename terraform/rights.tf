@@ -20,6 +20,11 @@ locals {
     { for name, group in var.workers : "worker-${name}" => group.roles },
   )
 
+  # Kinds that use the bucket: controllers all of it, nodes with data services the backups.
+  bucket_users = [for kind, roles in local.joining : kind if length(setintersection(roles, [
+    "controller", "data-services", "filesystem", "mongodb", "mysql", "postgresql", "rabbit", "redis",
+  ])) > 0]
+
   # Finds this cluster's controllers, and no others.
   auto_join = "provider=aws region=${local.region} tag_key=stackato-controller-of tag_value=${local.cluster}"
 
@@ -55,15 +60,17 @@ resource "aws_iam_instance_profile" "machine" {
   tags        = local.tags
 }
 
-# Shells without an ssh port.
-resource "aws_iam_role_policy_attachment" "session_manager" {
-  for_each   = local.joining
-  role       = aws_iam_role.machine[each.key].name
-  policy_arn = "arn:aws:iam::aws:policy/AmazonSSMManagedInstanceCore"
-}
-
 data "aws_iam_policy_document" "rights" {
   for_each = local.joining
+  # Not AWS's policy AmazonSSMManagedInstanceCore: it lets a machine read every parameter, also the join token of controllers.
+  statement {
+    sid = "SessionManager"
+    actions = [
+      "ssm:UpdateInstanceInformation", "ssmmessages:CreateControlChannel", "ssmmessages:CreateDataChannel",
+      "ssmmessages:OpenControlChannel", "ssmmessages:OpenDataChannel",
+    ]
+    resources = ["*"] # AWS knows no narrower right
+  }
   statement {
     sid       = "FindControllers"
     actions   = ["ec2:DescribeInstances"]
@@ -104,19 +111,19 @@ data "aws_iam_policy_document" "rights" {
     }
   }
   dynamic "statement" {
-    for_each = each.key == "controller" ? [1] : []
+    for_each = contains(local.bucket_users, each.key) ? [1] : []
     content {
-      sid       = "FindBlobs"
+      sid       = "ListBucket"
       actions   = ["s3:ListBucket"]
       resources = [aws_s3_bucket.blobs.arn]
     }
   }
   dynamic "statement" {
-    for_each = each.key == "controller" ? [1] : []
+    for_each = contains(local.bucket_users, each.key) ? [1] : []
     content {
-      sid       = "KeepBlobs"
+      sid       = "KeepObjects"
       actions   = ["s3:GetObject", "s3:PutObject", "s3:DeleteObject"]
-      resources = ["${aws_s3_bucket.blobs.arn}/*"]
+      resources = ["${aws_s3_bucket.blobs.arn}/${each.key == "controller" ? "*" : "*/backups/*"}"]
     }
   }
 }

@@ -37,8 +37,8 @@ variable "cidr" {
   type        = string
   default     = "10.20.0.0/16"
   validation {
-    condition     = can(cidrsubnet(var.cidr, 4, 15))
-    error_message = "Write a network such as 10.20.0.0/16, /24 or larger."
+    condition     = can(cidrnetmask(var.cidr)) && can(regex("/(1[6-9]|2[0-2])$", var.cidr))
+    error_message = "Write an IPv4 network from /16 to /22, such as 10.20.0.0/16."
   }
 }
 
@@ -62,6 +62,10 @@ variable "clients" {
   description = "Networks that may reach apps and the API on ports 80 and 443."
   type        = list(string)
   default     = ["0.0.0.0/0"]
+  validation {
+    condition     = alltrue([for c in var.clients : can(cidrnetmask(c))])
+    error_message = "Write IPv4 networks, such as 203.0.113.0/24; a single address ends in /32."
+  }
 }
 
 variable "controllers" {
@@ -92,6 +96,10 @@ variable "data_nodes" {
     roles = optional(list(string), ["data-services"])
   })
   default = {}
+  validation {
+    condition     = var.data_nodes.count >= 0 && var.data_nodes.count <= 40 && !contains(var.data_nodes.roles, "controller")
+    error_message = "Up to 40 data nodes are possible. For machines that are controllers too, add the roles to the variable controllers."
+  }
 }
 
 variable "workers" {

@@ -21,28 +21,42 @@ import (
 type terraform struct {
 	program, dir string
 	env          []string
-	initialize   []string // the arguments of terraform init
+	mirror       string // of providers; "" if they are downloaded
 }
 
-func newTerraform(t *testing.T) terraform {
+// newTerraform takes the program "terraform", or OpenTofu's "tofu".
+func newTerraform(t *testing.T, name string) terraform {
 	t.Helper()
-	program, err := exec.LookPath("terraform")
+	program, err := exec.LookPath(name)
 	if err != nil {
-		t.Skip("no terraform on PATH: https://developer.hashicorp.com/terraform/install")
+		t.Skipf("no %s on PATH: https://developer.hashicorp.com/terraform/install, https://opentofu.org/docs/intro/install", name)
 	}
-	tf := terraform{program: program, dir: filepath.Join(t.TempDir(), "terraform"), initialize: []string{"init", "-no-color", "-input=false"}}
+	tf := terraform{program: program, dir: filepath.Join(t.TempDir(), "terraform")}
 	must(t, os.CopyFS(tf.dir, os.DirFS("../terraform")))
 	empty := filepath.Join(t.TempDir(), "terraform.rc")
 	must(t, os.WriteFile(empty, nil, 0o600))
 	tf.env = append(os.Environ(), "CHECKPOINT_DISABLE=1", "TF_IN_AUTOMATION=1", "TF_CLI_CONFIG_FILE="+empty)
 	// Machines without the internet may have a mirror of providers.
 	if mirrors, _ := filepath.Glob("/opt/*/registry.terraform.io"); len(mirrors) > 0 {
-		tf.initialize = append(tf.initialize, "-plugin-dir="+filepath.Dir(mirrors[0]))
-	}
-	if out, err := tf.run(t, ".", tf.initialize...); err != nil {
-		t.Skipf("the AWS provider cannot be had here: %v\n%s", err, out)
+		tf.mirror = t.TempDir()
+		sh(t, `cp -rs "$1" "$2"; cp -rs "$1" "$2/registry.opentofu.org"`, mirrors[0], tf.mirror)
 	}
 	return tf
+}
+
+// initialize runs terraform init. It skips the test only if the provider cannot be downloaded.
+func (tf terraform) initialize(t *testing.T, folder string) {
+	t.Helper()
+	args := []string{"init", "-no-color", "-input=false"}
+	if tf.mirror != "" {
+		args = append(args, "-plugin-dir="+tf.mirror)
+	}
+	out, err := tf.run(t, folder, args...)
+	if err != nil && tf.mirror == "" && strings.Contains(out, "Failed to query available provider packages") {
+		t.Skipf("the AWS provider cannot be had here:\n%s", out)
+	} else if err != nil {
+		t.Fatalf("%s: %v\n%s", folder, err, out)
+	}
 }
 
 // run runs terraform in a folder of the copy.
@@ -68,7 +82,8 @@ func examples(t *testing.T) []string {
 // provider, and that each example is valid.
 func TestTerraform(t *testing.T) {
 	t.Parallel()
-	tf := newTerraform(t)
+	tf := newTerraform(t, "terraform")
+	tf.initialize(t, ".")
 	if out, err := tf.run(t, ".", "fmt", "-check", "-recursive", "-diff"); err != nil {
 		t.Errorf("run terraform fmt -recursive terraform: %v\n%s", err, out)
 	}
@@ -76,9 +91,8 @@ func TestTerraform(t *testing.T) {
 		t.Errorf("%v\n%s", err, out)
 	}
 	for _, example := range examples(t) {
-		if out, err := tf.run(t, example, tf.initialize...); err != nil {
-			t.Errorf("%s: %v\n%s", example, err, out)
-		} else if out, err := tf.run(t, example, "validate", "-no-color"); err != nil {
+		tf.initialize(t, example)
+		if out, err := tf.run(t, example, "validate", "-no-color"); err != nil {
 			t.Errorf("%s: %v\n%s", example, err, out)
 		}
 	}
@@ -107,22 +121,24 @@ resource "aws_launch_template" "worker" {
 `
 
 // TestTerraformApplies makes each example in an account that moto plays, plans
-// again without a difference, changes it and removes it.
+// again without a difference, changes it and removes it. OpenTofu does that with the largest one.
 func TestTerraformApplies(t *testing.T) {
 	if os.Getenv("STACKATO_TEST_LONG") != "1" {
 		t.Skip("takes minutes: set STACKATO_TEST_LONG=1, or run make test-long")
 	}
-	tf := newTerraform(t)
+	for _, example := range examples(t) {
+		t.Run(filepath.Base(example), func(t *testing.T) { applies(t, "terraform", example) })
+	}
+	t.Run("OpenTofu", func(t *testing.T) { applies(t, "tofu", "examples/zones") })
+}
+
+func applies(t *testing.T, program, example string) {
+	t.Helper()
+	t.Parallel() // most of the time they wait
+	tf := newTerraform(t, program)
 	tf.env = append(tf.env, "AWS_ENDPOINT_URL="+moto.Start(t), "AWS_REGION=eu-west-1", "AWS_DEFAULT_REGION=eu-west-1",
 		"AWS_ACCESS_KEY_ID=test", "AWS_SECRET_ACCESS_KEY=test", "AWS_EC2_METADATA_DISABLED=true")
 	must(t, os.WriteFile(filepath.Join(tf.dir, "test_override.tf"), []byte(overrides), 0o600))
-	for _, example := range examples(t) {
-		t.Run(filepath.Base(example), func(t *testing.T) { applies(t, tf, example) })
-	}
-}
-
-func applies(t *testing.T, tf terraform, example string) {
-	t.Helper()
 	vars := []string{"-no-color", "-input=false", "-var", "domain=paas.example.com", "-var", "image=" + firstImage}
 	step := func(want int, args ...string) {
 		t.Helper()
@@ -139,7 +155,7 @@ func applies(t *testing.T, tf terraform, example string) {
 		}
 		t.Logf("%s: terraform %s: %s", example, args[0], time.Since(start).Round(time.Second))
 	}
-	step(0, tf.initialize...)
+	tf.initialize(t, example)
 	step(0, append([]string{"apply", "-auto-approve"}, vars...)...)
 	step(0, append([]string{"plan", "-detailed-exitcode"}, vars...)...)
 	must(t, replaceIn(filepath.Join(tf.dir, example, "main.tf"), "source ", "tags = { team = \"x\" }\n  source "))

@@ -18,6 +18,9 @@ mock_provider "aws" {
   mock_resource "aws_s3_bucket" {
     defaults = { id = "blobs-1", arn = "arn:aws:s3:::blobs-1" }
   }
+  mock_resource "aws_ssm_parameter" {
+    defaults = { arn = "token" }
+  }
   mock_resource "aws_launch_template" {
     defaults = { id = "lt-1" }
   }
@@ -107,6 +110,17 @@ run "data_nodes_and_routers" {
     condition     = length(aws_autoscaling_group.worker["router"].target_group_arns) > 0 && length(aws_autoscaling_group.worker["dea"].target_group_arns) == 0
     error_message = "The load balancer sends to routers alone."
   }
+  assert {
+    condition = { for kind, d in data.aws_iam_policy_document.rights : kind => [for s in d.statement : one(s.resources) if contains(s.actions, "s3:GetObject")] } == {
+      controller = ["arn:aws:s3:::blobs-1/*"], data = ["arn:aws:s3:::blobs-1/*/backups/*"], worker-dea = [], worker-router = []
+    }
+    error_message = "Controllers read the bucket, data nodes the backups in it, and workers nothing."
+  }
+  assert {
+    condition = alltrue([for kind, d in data.aws_iam_policy_document.rights :
+    [for s in d.statement : one(s.resources) if contains(s.actions, "ssm:GetParameter")] == ["token"] if kind != "controller"])
+    error_message = "Only controllers may read more parameters than their own join token."
+  }
 }
 
 run "two_controllers_are_refused" {
@@ -119,6 +133,15 @@ run "a_worker_is_no_controller" {
   command = plan
   variables { workers = { x = { roles = ["controller"] } } }
   expect_failures = [var.workers]
+}
+
+run "networks_are_checked" {
+  command = plan
+  variables {
+    cidr    = "10.20.0.0/24"
+    clients = ["203.0.113.7"]
+  }
+  expect_failures = [var.cidr, var.clients]
 }
 
 run "a_domain_is_needed" {

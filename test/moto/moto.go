@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"os"
 	"os/exec"
 	"testing"
 	"time"
@@ -29,8 +28,8 @@ func Start(t *testing.T) string {
 	address := l.Addr().String()
 	l.Close()
 	_, port, _ := net.SplitHostPort(address)
-	cmd := exec.Command(program, "-H", host, "-p", port)                  //nolint:noctx // ended below, after the test's context
-	cmd.Env = append(os.Environ(), "MOTO_IAM_LOAD_MANAGED_POLICIES=true") // AWS has them in every account
+	// It has none of AWS's managed policies, so terraform/ cannot attach one: they allow too much.
+	cmd := exec.Command(program, "-H", host, "-p", port) //nolint:noctx // ended below, after the test's context
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

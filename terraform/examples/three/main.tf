@@ -13,3 +13,4 @@ module "stackato" {
 }
 
 output "next_steps" { value = module.stackato.next_steps }
+output "cluster" { value = module.stackato.cluster }
