@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -58,6 +59,13 @@ func TestRedis(t *testing.T) {
 
 func TestRedisGroup(t *testing.T) {
 	enginetest.RunGroup(t, enginetest.Case{Engine: Engine{}, Open: open, Loses: true})
+}
+
+// TestStartDuringFailover: a server that comes back in the middle of a fail-over learns the new epoch with the new leader.
+func TestStartDuringFailover(t *testing.T) {
+	if got := enginetest.Script(t, "testdata/failover.sh"); !strings.HasPrefix(got, "1 127.0.0.2 ") || !strings.Contains(got, "failover_in_progress") {
+		t.Errorf("the server sees %q", got)
+	}
 }
 
 // TestUsersOfGroups: a follower gets the users of its leader, and none of them can tell Sentinels who leads.

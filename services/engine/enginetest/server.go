@@ -63,12 +63,32 @@ func Start(t *testing.T, e engine.Engine, limits engine.Limits, backend string, 
 	return s
 }
 
-// newServer has a disk, and is removed when the test ends.
-func newServer(t *testing.T, e engine.Engine) *Server {
+// Script runs a file with bash in the image, without a network, and returns its output.
+func Script(t *testing.T, file string) string {
+	t.Helper()
+	requireImage(t)
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	out, err := run(t, []string{"SCRIPT=" + string(text)}, []string{"--rm", "--network", "none"}, `timeout 180 bash -c "$SCRIPT"`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return out
+}
+
+func requireImage(t *testing.T) {
 	t.Helper()
 	if os.Getenv("STACKATO_TEST_SERVICES") == "" {
 		t.Skip("starts a server: run make test-services, or set STACKATO_TEST_SERVICES to the image of scripts/services")
 	}
+}
+
+// newServer has a disk, and is removed when the test ends.
+func newServer(t *testing.T, e engine.Engine) *Server {
+	t.Helper()
+	requireImage(t)
 	s := &Server{t: t, engine: e, data: t.TempDir(), network: []string{"--network", "host"}}
 	disk(t, s.data)
 	uid := e.Describe().UID
