@@ -30,6 +30,9 @@ func (c *cloud) Once(_ context.Context, s jobs.DataServer) (ended bool, status i
 		if env["RESTIC_PASSWORD"] == "" || !s.Backups {
 			c.t.Errorf("%s has no password for the copies: %+v", s.Program, s)
 		}
+		if to := env["SERVICE_HOST"] + ":" + env["SERVICE_PORT"]; s.Volume == "" && to != s.Reach {
+			c.t.Errorf("%s connects to %s, and reaches only %s", s.Program, to, s.Reach)
+		}
 		instance, at := cmp.Or(s.Volume, env["SERVICE_NAME"]), s.GUID+" "+env["SERVICE_COPY"]
 		if s.Program == engine.Backup {
 			if status = c.ends; status == 0 {
@@ -296,6 +299,18 @@ func TestBackupOfDirectory(t *testing.T) {
 		}
 		c.mu.Unlock()
 	}
+}
+
+func TestRestoreIntoGroup(t *testing.T) {
+	c := newCloud(t)
+	c.nodes, c.policy = nodes(3), BackupPolicy{Copies: 5}
+	c.lead()
+	c.done(c.create("a", "shared-thrice"))
+	c.text("a", "first")
+	c.done(c.update("a", `{"backup": true}`))
+	c.text("a", "second")
+	c.done(c.update("a", `{"restore": "latest"}`))
+	c.wantText("a", "first")
 }
 
 // TestBackupsLostWithDisk: a group gets new ones, and an event says so. A single server waits for the disk, as for its data.

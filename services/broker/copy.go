@@ -130,6 +130,7 @@ func (c *copier) restore(ctx context.Context, b *cf.Backups, at time.Time, into,
 	if err != nil {
 		return err
 	}
+	user.Host = server.Host // not the name of a group, which only apps resolve
 	if clearer, must := e.Engine.(engine.Clearer); must {
 		if err := clearer.Clear(ctx, server); err != nil {
 			return err

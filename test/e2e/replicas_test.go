@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/stackato/stackato/test/cluster"
 )
 
@@ -120,8 +122,9 @@ func TestReplicas(t *testing.T) {
 
 	c.withoutConsul(ctx, t, writers)
 
-	// A backup is made of whoever leads, also after the earlier ones were lost, and a copy is an ordinary service.
-	u.run("update-service", "postgresql", "-c", `{"backup": true}`, "--wait")
+	restoreAll(ctx, u, writers)
+
+	// A backup is made also after the earlier ones were lost, and a copy is an ordinary service.
 	for _, n := range c.Nodes() {
 		out, err := n.Exec(ctx, "sh", "-c", "cd /var/stackato/services/backups || exit 0; grep -s . */data/last-failure.log; for d in */data; do mv $d $d.lost; done")
 		must(t, err)
@@ -131,10 +134,39 @@ func TestReplicas(t *testing.T) {
 	if out := u.run("service", "copy"); !strings.Contains(out, "create succeeded") {
 		t.Error(out)
 	}
-	u.run("delete-service", "copy", "-f", "--wait")
 	u.run("delete", "writer", "-r", "-f")
-	for _, service := range replicated {
-		u.run("delete-service", service, "-f", "--wait")
+	u.forEach(append([]string{"copy"}, replicated...), "delete-service", "-f", "--wait")
+}
+
+// forEach runs a command for several services side by side.
+func (u *user) forEach(services []string, command string, args ...string) {
+	u.t.Helper()
+	var all errgroup.Group
+	for _, service := range services {
+		all.Go(func() error {
+			_, err := u.try(append([]string{command, service}, args...)...)
+			return err
+		})
+	}
+	must(u.t, all.Wait())
+}
+
+// restoreAll backs up each service, writes one more number, and restores it: that number is gone, and all others are there.
+func restoreAll(ctx context.Context, u *user, writers map[string]*writer) {
+	u.t.Helper()
+	u.forEach(replicated, "update-service", "-c", `{"backup": true}`, "--wait")
+	for _, w := range writers {
+		w.write(ctx, u.t)
+	}
+	u.forEach(replicated, "update-service", "-c", `{"restore": "latest"}`, "--wait")
+	for service, w := range writers {
+		if service == "rabbit" { // its backups hold no messages
+			w.write(ctx, u.t)
+			continue
+		}
+		u.await(service+" to have the numbers of its backup", func() error {
+			return w.wants(ctx, appURL("writer")+"write/"+service+"?n=1", 200, regexp.MustCompile(fmt.Sprintf(`count %d\b`, w.last-w.lost-1)))
+		})
 	}
 }
 
@@ -183,6 +215,8 @@ func (c *cloud) withoutConsul(ctx context.Context, t *testing.T, writers map[str
 	var all sync.WaitGroup
 	for _, w := range writers {
 		all.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, time.Minute+patience) // Consul stays away until the last write has ended
+			defer cancel()
 			w.options = "&new="
 			written := w.last
 			for time.Since(began) < time.Minute && !t.Failed() {
@@ -202,6 +236,7 @@ type writer struct {
 	service string
 	options string // of the app, see samples/counter
 	last    int
+	lost    int // of the numbers up to last
 }
 
 var countText = regexp.MustCompile(`(?m)^count (\d+)`)
@@ -224,10 +259,10 @@ func (w *writer) write(ctx context.Context, t *testing.T) {
 			return err
 		case there == 0 && w.service == "rabbit": // less than what it has just acknowledged; after a real loss the next try counts 1 or 2
 			return errors.New("no count: RabbitMQ says 0 while a queue has no leader")
-		case there >= w.last: // of RabbitMQ's some may be there twice
+		case there+w.lost >= w.last: // of RabbitMQ's some may be there twice
 		case w.service == "redis": // the plan says so
-			t.Logf("redis lost %d of %d", w.last-there, w.last)
-			w.last = there
+			w.lost = w.last - there
+			t.Logf("redis has lost %d of %d", w.lost, w.last)
 		default:
 			t.Errorf("%s has %d of %d numbers", w.service, there, w.last)
 		}
