@@ -3,6 +3,10 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,9 +15,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/stackato/stackato/test/cluster"
+	"github.com/stackato/stackato/test/seaweedfs"
 )
 
 // newDataCloud makes a cloud whose nodes have the image of data services.
@@ -45,14 +52,17 @@ func TestDataServices(t *testing.T) {
 	if image == "" {
 		t.Skip("needs the image of data services: run make test-services")
 	}
-	c := newDataCloud(t, cluster.Options{}, image)
+	keys := map[string]string{"AWS_ACCESS_KEY_ID": seaweedfs.AccessKey, "AWS_SECRET_ACCESS_KEY": seaweedfs.SecretKey}
+	c := newDataCloud(t, cluster.Options{AgentEnv: keys}, image)
 	ctx := bounded(t, 25*time.Minute)
 	app := counter(t)
 	_, err := c.Node(0).Exec(ctx, "docker", "tag", image, "stackato/services:next")
 	must(t, err)
-	if !t.Run("script", func(t *testing.T) {
-		c.run(t, testscript.Params{Dir: "testdata/services"}, "PATH="+filepath.Join(c.root, "bin")+":"+os.Getenv("PATH"), "APP="+app, "NODE="+c.Node(0).Address)
-	}) {
+	run := func(t *testing.T, script string, env ...string) {
+		c.run(t, testscript.Params{Files: []string{"testdata/services/" + script}},
+			append(env, "PATH="+filepath.Join(c.root, "bin")+":"+os.Getenv("PATH"), "APP="+app, "NODE="+c.Node(0).Address)...)
+	}
+	if !t.Run("script", func(t *testing.T) { run(t, "data.txtar") }) {
 		return // its services are still there
 	}
 	const moved = "/var/lib/large" // where the script has moved them to
@@ -66,6 +76,24 @@ func TestDataServices(t *testing.T) {
 	if _, err := os.Stat(c.Node(0).HostPath(moved)); err != nil {
 		t.Errorf("no data were ever there: %v", err)
 	}
+	t.Run("S3", func(t *testing.T) { run(t, "bucket.txtar", "S3="+c.startBucket(t)) })
+}
+
+// startBucket makes the bucket "blobs" in a store that nodes and containers reach, and returns the store's URL.
+func (c *cloud) startBucket(t *testing.T) string {
+	t.Helper()
+	store, err := url.Parse(seaweedfs.Start(t))
+	must(t, err)
+	client, err := minio.New(store.Host, &minio.Options{Creds: credentials.NewStaticV4(seaweedfs.AccessKey, seaweedfs.SecretKey, "")})
+	must(t, err)
+	must(t, client.MakeBucket(t.Context(), "blobs", minio.MakeBucketOptions{}))
+	way := &httptest.Server{Listener: listen(t, c.gateway()), Config: &http.Server{Handler: &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+		r.SetURL(store)
+		r.Out.Host = r.In.Host // it is signed
+	}}}}
+	way.Start()
+	t.Cleanup(way.Close)
+	return way.URL
 }
 
 // cmdServers is servers IMAGE COUNT.

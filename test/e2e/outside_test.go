@@ -46,12 +46,17 @@ type outside struct {
 }
 
 // startOutside lets the world listen where the containers of the cluster can
-// reach it: at the gateway of its network.
+// reach it.
 func (c *cloud) startOutside(t *testing.T) *outside {
 	t.Helper()
-	gateway := net.ParseIP(c.Node(0).Address).To4()
-	gateway[3] = 1
-	return newOutside(t, gateway)
+	return newOutside(t, c.gateway())
+}
+
+// gateway is this machine's address in the cluster's network.
+func (c *cloud) gateway() net.IP {
+	ip := net.ParseIP(c.Node(0).Address).To4()
+	ip[3] = 1
+	return ip
 }
 
 func newOutside(t *testing.T, gateway net.IP) *outside {
