@@ -11,7 +11,8 @@ import (
 	"github.com/stackato/stackato/test/cluster"
 )
 
-// TestMooseFS has the directories of apps lie on MooseFS, as docs/operator/services.md says: each machine has them, and they outlive one.
+// TestMooseFS has the directories of apps lie on MooseFS, as docs/operator/services.md says: each machine has them,
+// they hold no more than their plan allows, and they outlive a machine.
 func TestMooseFS(t *testing.T) {
 	if os.Getenv("STACKATO_TEST_LONG") != "1" {
 		t.Skip("installs packages in nodes: set STACKATO_TEST_LONG=1")
@@ -30,7 +31,7 @@ func TestMooseFS(t *testing.T) {
 			script += ` moosefs-master
 			install -o mfs -m 640 /var/lib/mfs/metadata.mfs.empty /var/lib/mfs/metadata.mfs
 			touch /etc/mfs/mfsmaster.cfg
-			echo '10.0.0.0/8 / rw,alldirs,maproot=0:0' > /etc/mfs/mfsexports.cfg
+			echo '10.0.0.0/8 / rw,alldirs,admin,maproot=0:0' > /etc/mfs/mfsexports.cfg
 			mfsmaster start`
 		}
 		script += `
@@ -46,6 +47,8 @@ func TestMooseFS(t *testing.T) {
 		}
 	}
 
+	_, err := c.Node(0).Kato(ctx, "config", "set", "services/plans", `{"filesystem": {"free": {"size_mb": 8}}}`)
+	must(t, err)
 	u := c.newUser(t)
 	u.await("the service", func() error {
 		_, err := u.try("create-service", "filesystem", "free", "up", "--wait")
@@ -65,6 +68,10 @@ func TestMooseFS(t *testing.T) {
 		}
 		return err
 	}))
+	_, err = c.Node(1).Exec(ctx, "sh", "-c", `cd /var/stackato/services/filesystem/*/data/files; trap "rm much" EXIT; dd if=/dev/zero of=much bs=1M count=64 oflag=sync`)
+	if err == nil || !strings.Contains(err.Error(), "quota exceeded") {
+		t.Errorf("64 MB in a directory for 8: %v", err)
+	}
 	must(t, c.Node(2).Kill(ctx))
 	began := time.Now()
 	must(t, c.WaitFor(ctx, "all files to be read", func() error {

@@ -2,7 +2,8 @@
 // those who are bound to it.
 //
 // On a disk of the node a volume is a file with a file system of its own. On a network file system, which several nodes have
-// mounted, it is a plain directory, and limits are the business of whoever serves it. So it is on a machine without loop devices.
+// mounted, it is a plain directory: MooseFS gets a quota for it, and on others limits are the business of whoever serves them.
+// On a machine without loop devices it is a plain directory, too.
 //
 // Nothing is mounted on the node itself. A container that begins gets the volume as a mount of its own, which ends with it.
 package volume
@@ -17,6 +18,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -54,7 +56,7 @@ func (d Dir) Create(ctx context.Context, sizeMB, uid int) error {
 		return errors.Join(err, sharedErr)
 	}
 	if shared {
-		return errors.Join(os.MkdirAll(d.files(), 0o700), os.Chown(d.files(), uid, uid))
+		return errors.Join(os.MkdirAll(d.files(), 0o700), os.Chown(d.files(), uid, uid), d.setQuota(ctx, size))
 	}
 	fresh := d.image() + ".new"
 	f, err := os.OpenFile(fresh, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
@@ -70,7 +72,18 @@ func (d Dir) Create(ctx context.Context, sizeMB, uid int) error {
 	return os.Rename(fresh, d.image())
 }
 
-// plain reports whether a volume has to be a directory without a limit: other machines may have the same files, or this one has
+// setQuota limits a plain directory if it is on MooseFS.
+func (d Dir) setQuota(ctx context.Context, bytes int64) error {
+	if run(ctx, "mfsgetquota", d.files()) != nil {
+		return nil //nolint:nilerr // another file system
+	}
+	if err := run(ctx, "mfssetquota", "-L", strconv.FormatInt(bytes, 10), d.files()); err != nil {
+		return fmt.Errorf("%w; does the line in mfsexports.cfg have the option admin?", err)
+	}
+	return nil
+}
+
+// plain reports whether a volume has to be a directory: other machines may have the same files, or this one has
 // no loop devices, as a container that plays a node.
 func plain(path string) (bool, error) {
 	if devices, err := filepath.Glob("/dev/loop[0-9]*"); len(devices) == 0 {
