@@ -13,7 +13,10 @@ import (
 )
 
 // The keys that the server takes.
-const AccessKey, SecretKey = "stackato", "secret1234567890"
+const (
+	AccessKey = "stackato"
+	SecretKey = "secret1234567890"
+)
 
 // Env has the keys as variables.
 var Env = []string{"AWS_ACCESS_KEY_ID=" + AccessKey, "AWS_SECRET_ACCESS_KEY=" + SecretKey}
