@@ -60,6 +60,7 @@ cf_process_versions.Services.Credentials
 cf_process_versions.Services.Logins
 cf_revision_envs.Env
 cf_revisions.AppRun.Env
+cf_route_bindings.Logins
 cf_service_bindings.Credentials
 cf_service_bindings.Logins
 cf_service_brokers.Password
