@@ -135,8 +135,8 @@ func (c *Controller) ManagementTokens() (consul, nomad string, err error) {
 	return c.Cluster.ManagementTokens()
 }
 
-// AdmitRaft lets a voter in that this node's own tables do not show yet: a
-// starting controller learns of members only through Raft itself.
+// AdmitRaft lets a member of the Raft group in that this node's own tables do not show as a controller: a starting
+// controller learns of members only through Raft itself, and a Primary that has lost the role leads until it has handed over.
 func (c *Controller) AdmitRaft(id pki.Identity) bool {
 	if c == nil {
 		return false

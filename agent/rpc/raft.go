@@ -20,8 +20,8 @@ import (
 // Raft's. So the other side learns why it is refused.
 
 // Raft returns the listening half of what hashicorp/raft calls a stream layer;
-// [Client.DialRaft] is the other half. Only members with the controller role get
-// through it. There is one per server; it works while the server runs. Connections
+// [Client.DialRaft] is the other half. Only members with the controller role, and those
+// of [Config.AdmitRaft], get through it. There is one per server; it works while the server runs. Connections
 // wait a few seconds for Accept.
 func (s *Server) Raft() net.Listener { return s.raft }
 
@@ -50,14 +50,12 @@ func (s *Server) admitRaft(p *peer) error {
 	switch {
 	case err != nil:
 		return err
-	case c.Kinds == Stranger && s.cfg.AdmitRaft != nil && s.unexpired(c) && s.cfg.AdmitRaft(c.Identity):
-		return nil // not in our table, which may be the older one
+	case c.Kinds.Has(Controller), s.cfg.AdmitRaft != nil && s.unexpired(c) && s.cfg.AdmitRaft(c.Identity):
+		return nil
 	case c.Kinds == Stranger:
 		return errStranger(c.ID)
-	case !c.Kinds.Has(Controller):
-		return rpcerr.New(rpcerr.Denied, "raft is for controllers; node %s is %s", c.label(), c.Kinds)
 	}
-	return nil
+	return rpcerr.New(rpcerr.Denied, "raft is for controllers; node %s is %s", c.label(), c.Kinds)
 }
 
 func (s *Server) unexpired(c Caller) bool { return !s.cfg.Credentials.Now().After(c.Identity.NotAfter) }

@@ -54,8 +54,9 @@ func TestRaftIsForControllers(t *testing.T) {
 	c := newCluster(t, "c1")
 	stranger := c.join(node.Base, node.Controller, node.Router) // of a table newer than ours
 	c.remove(stranger.id)
+	former := c.join(node.Base, node.DEA)
 	s := start(t, c.join(node.Base, node.Controller, node.Router), registerEcho, func(cfg *rpc.Config) {
-		cfg.AdmitRaft = func(id pki.Identity) bool { return id.ID == stranger.id }
+		cfg.AdmitRaft = func(id pki.Identity) bool { return id.ID == stranger.id || id.ID == former.id }
 	})
 	serveRaft(t, s)
 	expired := c.join(node.Base, node.Controller, node.Router)
@@ -77,6 +78,7 @@ func TestRaftIsForControllers(t *testing.T) {
 		{"controller", client(t, c.join(node.Base, node.Controller, node.Router)), "", ""},
 		{"not in an old table, vouched for", client(t, stranger), "", ""},
 		{"the same, expired", client(t, expiredStranger), rpcerr.Denied, "does not belong"},
+		{"has lost the role, and must hand over", client(t, former), "", ""},
 		{"without the role", client(t, c.join(node.Base, node.DEA)), rpcerr.Denied, "raft is for controllers"},
 		{"expired", client(t, expired), rpcerr.Denied, "is expired"},
 		{"removed", client(t, removed), rpcerr.Denied, "does not belong"},

@@ -36,8 +36,8 @@ type Config struct {
 	// concurrent use. May be nil.
 	Observe func(Event)
 	// AdmitRaft decides about a Raft connection of a node whose certificate
-	// is good and that Members does not know: this node's own table may be
-	// older than that node's membership. nil refuses.
+	// is good and that Members does not list as a controller. This node's own table may
+	// be the older one, or a Primary has lost the role and must still hand over. nil refuses.
 	AdmitRaft func(pki.Identity) bool
 	// AnonymousRate is how many calls a second each address may make without
 	// a valid certificate (2 if zero), AnonymousBurst how many at once (10 if
